@@ -105,8 +105,17 @@ func (r relayed) restart() {
 	r.c.handOver(r.t, next)
 }
 
-// startChartCluster changes only the paths and addresses in what the chart renders.
 func startChartCluster(t *testing.T) *portCluster {
+	c := newChartCluster(t)
+	c.startAll(t)
+	if shards := c.master(t).Do(t, "CONFIG", "GET", "shards"); !strings.Contains(shards, "2") {
+		t.Fatalf("want two shards, got %s", shards)
+	}
+	return c
+}
+
+// newChartCluster changes only the paths and addresses in what the chart renders. It starts no node yet.
+func newChartCluster(t *testing.T) *portCluster {
 	c, addresses := newPortCluster(t)
 	configDir, passwordDir := t.TempDir(), t.TempDir()
 	pairs := []string{
@@ -126,13 +135,6 @@ func startChartCluster(t *testing.T) *portCluster {
 		harness.WriteText(t, filepath.Join(passwordDir, user), user+"-secret")
 	}
 	c.password = "default-secret"
-	for _, n := range c.nodes {
-		c.start(n)
-	}
-	c.awaitReady(t)
-	if shards := c.master(t).Do(t, "CONFIG", "GET", "shards"); !strings.Contains(shards, "2") {
-		t.Fatalf("want two shards, got %s", shards)
-	}
 	return c
 }
 

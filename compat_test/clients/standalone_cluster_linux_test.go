@@ -67,11 +67,16 @@ func startPortCluster(t *testing.T, oldPrograms ...string) *portCluster {
 		"--cluster-enabled", "yes", "--cluster-nodes", strings.Join(addresses, " "), "--cluster-announce-ip", "127.0.0.1",
 		"--cluster-node-timeout", "3000", "--cluster-require-full-coverage", "no", "--shutdown-on-sigterm", "safe",
 	}
+	c.startAll(t)
+	return c
+}
+
+func (c *portCluster) startAll(t *testing.T) {
+	t.Helper()
 	for _, n := range c.nodes {
 		c.start(n)
 	}
 	c.awaitReady(t)
-	return c
 }
 
 func absolute(t *testing.T, path string) string {

@@ -1,0 +1,256 @@
+package clients_test
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+// An example is a page in docs/start whose code is a web application. All examples follow the same
+// conventions, so that one test can run them:
+//
+//   - GET / is limited by CL.THROTTLE with the key "api:" and the client's address, and the numbers 15, 30 and 60.
+//   - The nodes are 10.0.0.1:6379 to 10.0.0.3:6379, or cellserver:6380 for a balancer of their standalone ports.
+//   - The user is app, and the password is in the environment variable CELLSERVER_PASSWORD.
+type example struct {
+	page   string // the file's name in docs/start
+	blocks int    // how many code blocks with a language it has, so that a new one cannot go untested
+	// build makes a program of the code blocks, which have the test's addresses. It returns the command
+	// that serves HTTP on a port of 127.0.0.1. That command is run twice at once.
+	build func(t *testing.T, blocks []string) (command func(port int) []string)
+
+	// These are what the page promises for a request that the server does not decide.
+	outageStatus int
+	timeout      time.Duration // the longest wait
+	warning      string        // a text in the application's output
+}
+
+const (
+	exampleBurst = 16
+	// examplePeriod is the seconds in which a token comes back. It replaces the pages' rate, so that counts stay exact.
+	examplePeriod = 3600
+	// recoveryTime is how long a client may take to find a master that is serving. It is well below
+	// the minute after which some clients give up a dead connection by default.
+	recoveryTime = 20 * time.Second
+	// busyMachineDelay is what a busy machine may add to an example's timeout.
+	busyMachineDelay = 2 * time.Second
+)
+
+// An exampleRun is two instances of an example in front of three nodes.
+type exampleRun struct {
+	example
+	cluster *portCluster
+	busy    *application // gets requests during each change
+	idle    *application // gets none until the change is over
+	blocked string       // a caller who has no tokens left
+}
+
+// testExample takes an example through the changes of a cluster. Its caller must not be parallel,
+// because the example keeps its own timeout.
+func testExample(t *testing.T, e example) {
+	testenv.SkipUnlessAll(t)
+	r := &exampleRun{example: e, cluster: newChartCluster(t), blocked: newCaller()}
+	command := e.build(t, r.codeBlocks(t))
+	r.busy, r.idle = startApplication(t, command), startApplication(t, command)
+	// Each step needs the cluster and the applications to have come through the last.
+	step := func(name string, take func(*testing.T)) {
+		if !t.Run(name, take) {
+			t.FailNow()
+		}
+	}
+	step("start before the servers", r.startBeforeServers)
+	step("429", r.useUpLimit)
+	step("CLUSTER FAILOVER", func(t *testing.T) { r.repeatHandover(t, r.failOver) })
+	step("stopped master", func(t *testing.T) { r.repeatHandover(t, r.stopMaster) })
+	step("killed master", r.killMaster)
+	step("hung servers", r.hangServers)
+	step("killed servers", r.killServers)
+}
+
+var (
+	codeBlock   = regexp.MustCompile("(?ms)^```\\w+\n(.*?)^```$")
+	exampleRate = regexp.MustCompile(`\b15(\W{1,4})30(\W{1,4})60\b`)
+)
+
+// codeBlocks returns the page's code, with the test's addresses and rate.
+func (r *exampleRun) codeBlocks(t *testing.T) (blocks []string) {
+	page, err := os.ReadFile(filepath.Join("../../docs/start", r.page))
+	if err != nil {
+		t.Fatal(err)
+	}
+	pairs := []string{"cellserver:6380", r.cluster.startBalancer(t).address}
+	for i, n := range r.cluster.nodes {
+		pairs = append(pairs, "10.0.0."+strconv.Itoa(i+1)+":6379", testenv.Address(n.Port))
+	}
+	for _, match := range codeBlock.FindAllStringSubmatch(string(page), -1) {
+		code := exampleRate.ReplaceAllString(match[1], "15${1}1${2}"+strconv.Itoa(examplePeriod))
+		code = strings.NewReplacer(pairs...).Replace(code)
+		if strings.Contains(code, "10.0.0.") {
+			t.Fatalf("%s has an address that the test cannot replace:\n%s", r.page, code)
+		}
+		blocks = append(blocks, code)
+	}
+	if len(blocks) != r.blocks {
+		t.Fatalf("%s has %d code blocks, want %d", r.page, len(blocks), r.blocks)
+	}
+	return blocks
+}
+
+func (r *exampleRun) startBeforeServers(t *testing.T) {
+	for _, a := range []*application{r.busy, r.idle} {
+		// The first request also loads the application's code, so its time says nothing.
+		harness.Eventually(t, "the application answers", clientPatience, func() bool {
+			a.wantRunning(t)
+			return a.get(r.blocked).status != 0
+		})
+	}
+	r.wantOutage(t)
+	r.cluster.startAll(t)
+	for _, a := range []*application{r.busy, r.idle} {
+		caller := newCaller()
+		r.used(t, caller, exampleBurst)
+		a.awaitRefusals(t, caller)
+	}
+}
+
+// useUpLimit also shows that the instances share the limit.
+func (r *exampleRun) useUpLimit(t *testing.T) {
+	r.blocked = newCaller() // a client may have delivered calls that it had queued during the outage
+	began := time.Now()
+	for i := range exampleBurst {
+		if got := []*application{r.busy, r.idle}[i%2].get(r.blocked); got.status != http.StatusOK || got.retryAfter != "" {
+			t.Fatalf("request %d: got %+v, want 200 without Retry-After", i+1, got)
+		}
+	}
+	got := r.busy.get(r.blocked)
+	seconds, _ := strconv.Atoi(got.retryAfter) // 0 is wrong too
+	earliest := examplePeriod - int(time.Since(began).Seconds()) - 1
+	if got.status != http.StatusTooManyRequests || seconds < earliest || seconds > examplePeriod {
+		t.Fatalf("over the limit: got %+v, want 429 with a Retry-After of %d to %d", got, earliest, examplePeriod)
+	}
+	if got := r.busy.get(newCaller()); got.status != http.StatusOK {
+		t.Fatalf("another caller: got %+v, want 200", got)
+	}
+}
+
+// used takes tokens from a caller, and returns how many the server has counted in all.
+func (r *exampleRun) used(t *testing.T, caller string, take int) int {
+	reply := harness.Throttle(t, r.cluster.master(t).Client, "api:"+caller, exampleBurst-1, 1, examplePeriod, take)
+	return int(reply[1] - reply[2])
+}
+
+// repeatHandover wants every request to be decided and counted once. A busy machine can hold any
+// request past the example's timeout, so one handover in which that happens is repeated.
+func (r *exampleRun) repeatHandover(t *testing.T, handOver func(*testing.T, *traffic)) {
+	var requests, errors int
+	var longestWait time.Duration
+	mayRepeat := true
+	for left := testenv.Size(1, 10); left > 0; left-- {
+		warnings := r.busy.logged(t, r.warning)
+		load := startTraffic(t, r.busy, r.blocked)
+		handOver(t, load)
+		load.awaitDecisions(t)
+		load.stop()
+		warnings = r.busy.logged(t, r.warning) - warnings
+		requests, errors, longestWait = requests+load.requests, errors+max(warnings, len(load.wrong)), max(longestWait, load.longestWait)
+
+		faults := load.faults(func(caller string) int { return r.used(t, caller, 0) })
+		if warnings > 0 {
+			faults = append(faults, "the application has logged "+strconv.Itoa(warnings)+" errors")
+		}
+		if len(faults) > 0 && load.longestWait >= r.timeout && mayRepeat {
+			t.Logf("repeating a handover in which a request took %v: %.500q", load.longestWait, faults)
+			left, mayRepeat = left+1, false
+		} else if len(faults) > 0 {
+			t.Errorf("%.1000s", strings.Join(faults, "\n"))
+		}
+	}
+	t.Logf("%d requests, %d errors, longest wait %v", requests, errors, longestWait.Round(time.Millisecond))
+}
+
+func (r *exampleRun) failOver(t *testing.T, _ *traffic) {
+	r.cluster.handOver(t, r.cluster.fromMaster(t)[1])
+	r.idle.awaitRefusals(t, r.blocked)
+}
+
+// stopMaster keeps the node down until both instances have found the new master without its help.
+func (r *exampleRun) stopMaster(t *testing.T, load *traffic) {
+	master := r.cluster.master(t)
+	master.Stop(syscall.SIGTERM)
+	load.awaitDecisions(t)
+	r.idle.awaitRefusals(t, r.blocked)
+	r.cluster.start(master)
+	r.cluster.awaitReady(t)
+}
+
+func (r *exampleRun) killMaster(t *testing.T) {
+	load, nodes := startTraffic(t, r.busy, r.blocked), r.cluster.fromMaster(t)
+	killed := time.Now()
+	nodes[0].Kill()
+	harness.WaitFor(t, "a replica takes over", func() bool {
+		return slices.ContainsFunc(nodes[1:], func(n *portNode) bool { return strings.Contains(n.Do(t, "INFO", "replication"), "role:master") })
+	})
+	replaced := time.Since(killed)
+	load.awaitDecisions(t)
+	load.stop()
+	t.Logf("a new master after %v, decisions after %v, longest wait %v",
+		replaced.Round(time.Millisecond), time.Since(killed).Round(time.Millisecond), load.longestWait.Round(time.Millisecond))
+	for _, got := range load.wrong {
+		if got.status != r.outageStatus {
+			t.Fatalf("without a master: got %+v, want %d", got, r.outageStatus)
+		}
+	}
+	if load.longestWait > r.timeout+busyMachineDelay {
+		t.Errorf("without a master, a request took %v, want at most %v", load.longestWait, r.timeout)
+	}
+	r.idle.awaitRefusals(t, r.blocked)
+	r.cluster.start(nodes[0])
+	r.cluster.awaitReady(t)
+}
+
+// hangServers is the outage that only a timeout reveals.
+func (r *exampleRun) hangServers(t *testing.T) {
+	for _, n := range r.cluster.nodes {
+		n.Suspend(t)
+	}
+	r.wantOutage(t)
+	for _, n := range r.cluster.nodes {
+		n.Resume(t)
+	}
+	r.cluster.awaitReady(t)
+	r.busy.awaitRefusals(t, r.blocked)
+}
+
+func (r *exampleRun) killServers(t *testing.T) {
+	for _, n := range r.cluster.nodes {
+		n.Kill()
+	}
+	r.wantOutage(t)
+	r.cluster.startAll(t)
+	r.busy.awaitRefusals(t, r.blocked)
+	r.idle.awaitRefusals(t, r.blocked)
+}
+
+// wantOutage asks twice, because a client that knows of the outage takes another path.
+func (r *exampleRun) wantOutage(t *testing.T) {
+	t.Helper()
+	warnings := r.busy.logged(t, r.warning)
+	for range 2 {
+		got := r.busy.get(r.blocked)
+		t.Logf("in the outage: %d after %v", got.status, got.wait.Round(time.Millisecond))
+		if got.status != r.outageStatus || got.wait > r.timeout+busyMachineDelay {
+			t.Errorf("in an outage: got %+v, want %d within %v", got, r.outageStatus, r.timeout)
+		}
+	}
+	harness.WaitFor(t, "the application logs "+r.warning, func() bool { return r.busy.logged(t, r.warning) > warnings })
+}

@@ -1,0 +1,200 @@
+package clients_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+// This file runs the applications of examples_linux_test.go, and sends them requests.
+
+// An application is one running instance of an example.
+type application struct {
+	url    string
+	output string // the file with its standard output and error
+	ended  chan struct{}
+}
+
+// startApplication does not wait until it answers.
+func startApplication(t *testing.T, commandFor func(port int) []string) *application {
+	port := testenv.FreePort(t)
+	a := &application{url: "http://" + testenv.Address(port), output: filepath.Join(t.TempDir(), "output"), ended: make(chan struct{})}
+	output, err := os.Create(a.output)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer output.Close()
+	words := commandFor(port)
+	command := testenv.Command(words[0], words[1:]...)
+	command.Env, command.Stdout, command.Stderr = append(os.Environ(), "CELLSERVER_PASSWORD=app-secret"), output, output
+	testenv.EndWithTest(t, command)
+	if err := command.Start(); err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		_ = command.Wait() // the output says why it has ended
+		close(a.ended)
+	}()
+	t.Cleanup(func() {
+		if text := a.readOutput(t); t.Failed() {
+			t.Logf("the output of %s ends with:\n%s", a.url, text[max(0, len(text)-4000):])
+		}
+	})
+	return a
+}
+
+func (a *application) wantRunning(t *testing.T) {
+	select {
+	case <-a.ended:
+		t.Fatal("the application has ended")
+	default:
+	}
+}
+
+func (a *application) readOutput(t *testing.T) string {
+	text, err := os.ReadFile(a.output)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// logged returns how often the application has printed a text.
+func (a *application) logged(t *testing.T, text string) int {
+	return strings.Count(a.readOutput(t), text)
+}
+
+var callerCount atomic.Uint32
+
+// newCaller returns an unused client address. On Linux, all of 127.0.0.0/8 is loopback.
+func newCaller() string {
+	n := callerCount.Add(1)
+	return net.IPv4(127, 1+byte(n>>16), byte(n>>8), byte(n)).String()
+}
+
+// An answer is an application's response. Without one, status is 0 and err says why.
+type answer struct {
+	status     int
+	retryAfter string
+	wait       time.Duration
+	err        error
+}
+
+// get sends a request from the caller's address.
+func (a *application) get(caller string) answer {
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(caller)}}
+	client := http.Client{Timeout: recoveryTime, Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}
+	began := time.Now()
+	response, err := client.Get(a.url)
+	if err != nil {
+		return answer{wait: time.Since(began), err: err}
+	}
+	defer response.Body.Close()
+	_, err = io.Copy(io.Discard, response.Body)
+	return answer{response.StatusCode, response.Header.Get("Retry-After"), time.Since(began), err}
+}
+
+// awaitRefusals waits until the limit works for a caller who is over it.
+func (a *application) awaitRefusals(t *testing.T, caller string) {
+	t.Helper()
+	began, streak, missed := time.Now(), 0, 0
+	harness.Eventually(t, a.url+" refuses a caller who is over the limit", recoveryTime, func() bool {
+		for streak < recoveredAfter && a.get(caller).status == http.StatusTooManyRequests {
+			streak++
+		}
+		if streak < recoveredAfter {
+			streak, missed = 0, missed+1
+		}
+		return streak > 0
+	})
+	if missed > 0 {
+		t.Logf("%s: the limit worked again after %d requests and %v", a.url, missed, time.Since(began).Round(time.Millisecond))
+	}
+}
+
+// traffic is steady requests of two kinds. An application that lets requests pass after an error shows
+// the error only to a caller who is over the limit. A call that counts twice shows only for one who is not.
+type traffic struct {
+	stop    func()
+	refused atomic.Int64 // requests of the blocked caller since the last one that was not refused
+
+	mu          sync.Mutex // for the fields below, until stop has returned
+	requests    int
+	longestWait time.Duration
+	wrong       []answer
+	passed      map[string]int // by caller, for those within the limit
+}
+
+// startTraffic returns once the requests are being decided.
+func startTraffic(t *testing.T, a *application, blocked string) *traffic {
+	ctx, cancel := context.WithCancel(t.Context())
+	var sending sync.WaitGroup
+	l := &traffic{stop: func() { cancel(); sending.Wait() }, passed: map[string]int{}}
+	t.Cleanup(l.stop)
+	sending.Go(func() {
+		for ; ctx.Err() == nil; time.Sleep(callPause) {
+			if l.send(a, blocked, http.StatusTooManyRequests) {
+				l.refused.Add(1)
+			} else {
+				l.refused.Store(0)
+			}
+		}
+	})
+	sending.Go(func() {
+		for ctx.Err() == nil {
+			// Half of the burst leaves room for calls that count twice.
+			for caller, i := newCaller(), 0; i < exampleBurst/2 && ctx.Err() == nil; i++ {
+				l.send(a, caller, http.StatusOK)
+				time.Sleep(callPause)
+			}
+		}
+	})
+	l.awaitDecisions(t)
+	return l
+}
+
+// send reports whether the request got the wanted status.
+func (l *traffic) send(a *application, caller string, want int) bool {
+	got := a.get(caller)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.requests, l.longestWait = l.requests+1, max(l.longestWait, got.wait)
+	if got.status != want {
+		l.wrong = append(l.wrong, got)
+	} else if want == http.StatusOK {
+		l.passed[caller]++
+	}
+	return got.status == want
+}
+
+// awaitDecisions waits until the server has decided further requests.
+func (l *traffic) awaitDecisions(t *testing.T) {
+	t.Helper()
+	l.refused.Store(0)
+	harness.Eventually(t, "the limit works under traffic", recoveryTime, func() bool { return l.refused.Load() >= recoveredAfter })
+}
+
+// faults compares the stopped traffic with the tokens that the server has counted for each caller.
+func (l *traffic) faults(used func(caller string) int) (faults []string) {
+	if len(l.wrong) > 0 {
+		faults = append(faults, fmt.Sprintf("%d requests got the wrong status, first %+v", len(l.wrong), l.wrong[0]))
+	}
+	for caller, passed := range l.passed {
+		if counted := used(caller); counted != passed {
+			faults = append(faults, fmt.Sprintf("%d requests of %s have passed, and the server has counted %d", passed, caller, counted))
+		}
+	}
+	return faults
+}
