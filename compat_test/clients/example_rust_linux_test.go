@@ -1,0 +1,41 @@
+package clients_test
+
+import (
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+func TestRustExample(t *testing.T) {
+	testExample(t, example{
+		page: "rust.md", blocks: 2, build: buildRustExample,
+		outageStatus: http.StatusOK, timeout: time.Second, warning: "rate limit not checked",
+	})
+}
+
+func buildRustExample(t *testing.T, blocks []string) func(port int) []string {
+	target := filepath.Join(installedFor(t, "axum", "Cargo.lock", "cargo"), "target")
+	wantPinned(t, "axum/Cargo.toml", blocks[0])
+	folder := t.TempDir()
+	if err := os.CopyFS(folder, os.DirFS("axum")); err != nil {
+		t.Fatal(err)
+	}
+	code := strings.Replace(blocks[1], `"127.0.0.1:8000"`, `("127.0.0.1", std::env::var("PORT")?.parse::<u16>()?)`, 1)
+	harness.WriteText(t, filepath.Join(folder, "src", "main.rs"), code)
+	program := filepath.Join(folder, "example")
+	if err := errors.Join(
+		testenv.RunIn(folder, "cargo", "rustc", "--quiet", "--offline", "--locked", "--target-dir", target, "--", "--deny", "warnings"),
+		testenv.RunIn(folder, "cp", filepath.Join(target, "debug", "example"), program),
+	); err != nil {
+		t.Fatal(err)
+	}
+	return func(port int) []string { return []string{"env", "PORT=" + strconv.Itoa(port), program} }
+}
