@@ -73,6 +73,7 @@ func testExample(t *testing.T, e example) {
 	step("CLUSTER FAILOVER", func(t *testing.T) { r.repeatHandover(t, r.failOver) })
 	step("stopped master", func(t *testing.T) { r.repeatHandover(t, r.stopMaster) })
 	step("killed master", r.killMaster)
+	step("hung master", r.hangMaster)
 	step("hung servers", r.hangServers)
 	step("killed servers", r.killServers)
 }
@@ -194,17 +195,34 @@ func (r *exampleRun) stopMaster(t *testing.T, load *traffic) {
 }
 
 func (r *exampleRun) killMaster(t *testing.T) {
+	r.cluster.start(r.loseMaster(t, (*portNode).Kill))
+	r.cluster.awaitReady(t)
+}
+
+// hangMaster leaves the connections open, as a machine does that has lost power.
+func (r *exampleRun) hangMaster(t *testing.T) {
+	master := r.loseMaster(t, func(n *portNode) {
+		n.unlisted.Store(true)
+		n.Suspend(t)
+	})
+	master.Resume(t)
+	master.unlisted.Store(false)
+	r.cluster.awaitReady(t)
+}
+
+// loseMaster returns the old master once both instances work without it.
+func (r *exampleRun) loseMaster(t *testing.T, fail func(*portNode)) *portNode {
 	load, nodes := startTraffic(t, r.busy, r.blocked), r.cluster.fromMaster(t)
-	killed := time.Now()
-	nodes[0].Kill()
+	failed := time.Now()
+	fail(nodes[0])
 	harness.WaitFor(t, "a replica takes over", func() bool {
 		return slices.ContainsFunc(nodes[1:], func(n *portNode) bool { return strings.Contains(n.Do(t, "INFO", "replication"), "role:master") })
 	})
-	replaced := time.Since(killed)
+	replaced := time.Since(failed)
 	load.awaitDecisions(t)
 	load.stop()
 	t.Logf("a new master after %v, decisions after %v, longest wait %v",
-		replaced.Round(time.Millisecond), time.Since(killed).Round(time.Millisecond), load.longestWait.Round(time.Millisecond))
+		replaced.Round(time.Millisecond), time.Since(failed).Round(time.Millisecond), load.longestWait.Round(time.Millisecond))
 	for _, got := range load.wrong {
 		if got.status != r.outageStatus {
 			t.Fatalf("without a master: got %+v, want %d", got, r.outageStatus)
@@ -214,8 +232,7 @@ func (r *exampleRun) killMaster(t *testing.T) {
 		t.Errorf("without a master, a request took %v, want at most %v", load.longestWait, r.timeout)
 	}
 	r.idle.awaitRefusals(t, r.blocked)
-	r.cluster.start(nodes[0])
-	r.cluster.awaitReady(t)
+	return nodes[0]
 }
 
 // hangServers is the outage that only a timeout reveals.
