@@ -1,0 +1,36 @@
+package clients_test
+
+import (
+	"net/http"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+func TestSpringBootExample(t *testing.T) {
+	testExample(t, example{
+		page: "spring-boot.md", blocks: 3, build: buildSpringBootExample,
+		outageStatus: http.StatusOK, timeout: time.Second, warning: "Rate limit not checked",
+	})
+}
+
+func buildSpringBootExample(t *testing.T, blocks []string) func(port int) []string {
+	libraries := filepath.Join(installedFor(t, "spring", "pom.xml", "javac"), "lib", "*")
+	wantPinned(t, "spring/pom.xml", blocks[0])
+	folder := t.TempDir()
+	harness.WriteText(t, filepath.Join(folder, "application.properties"), blocks[1])
+	harness.WriteText(t, filepath.Join(folder, "DemoApplication.java"), blocks[2])
+	if err := testenv.RunIn(folder, "javac", "-d", ".", "-cp", libraries, "DemoApplication.java"); err != nil {
+		t.Fatal(err)
+	}
+	return func(port int) []string {
+		return []string{
+			"java", "-XX:TieredStopAtLevel=1", "-cp", folder + ":" + libraries, "com.example.demo.DemoApplication",
+			"--server.address=127.0.0.1", "--server.port=" + strconv.Itoa(port),
+		}
+	}
+}
