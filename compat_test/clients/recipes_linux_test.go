@@ -29,7 +29,7 @@ func TestTimeoutRecipes(t *testing.T) {
 	extensions := map[string]string{
 		"go-redis": ".go", "redis-py": ".py", "ioredis": ".cjs", "node-redis": ".cjs", "Jedis": ".java", "Lettuce": ".java",
 	}
-	for _, row := range tableRows(t, "start/redis-clients.md", "Timeouts and retries", len(extensions)) {
+	for _, row := range tableRows(t, clientsPage, "Sending a call only once", len(extensions)) {
 		library := strings.Fields(row[0])[0]
 		t.Run(library, func(t *testing.T) {
 			t.Parallel()
@@ -38,9 +38,9 @@ func TestTimeoutRecipes(t *testing.T) {
 				// A timeout that passes before the client has reconnected would hide a resend.
 				timeout := strings.NewReplacer()
 				if disconnects {
-					timeout = strings.NewReplacer("100", "20000", "0.1", "20")
+					timeout = strings.NewReplacer("1000", "20000", "1.0", "20")
 				}
-				fills := []string{"@MILLISECONDS@", timeout.Replace("100")}
+				fills := []string{"@MILLISECONDS@", timeout.Replace("1000")}
 				for i, code := range codeSpans(row[2]) {
 					fills = append(fills, fmt.Sprintf("@%d@", i+1), timeout.Replace(code))
 				}
@@ -99,12 +99,12 @@ func (l *replyLoser) serve(client net.Conn) {
 	}
 }
 
-// TestClusterRecipes: the code in docs/how-to/client-failover.md sends each call straight to the key's node.
+// TestClusterRecipes: the code in the table of clients sends each call straight to the key's node.
 func TestClusterRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	templates := []string{"phpredis.php", "predis.php", "ioredis.cjs", "redis-rb.rb"}
-	blocks := harness.CodeBlocks(t, "how-to/client-failover.md", "Sentinel and Cluster", len(templates))
+	templates := map[string]string{"phpredis": "phpredis.php", "Predis": "predis.php", "ioredis": "ioredis.cjs", "redis-rb": "redis-rb.rb"}
+	table, predisSetup := clientTable(t), harness.CodeBlocks(t, clientsPage, "In cluster mode", 1)[0]
 	nodes := harness.CreateCluster(t, 3, 0)
 	for _, p := range nodes {
 		client := harness.GoRedis(t, p, nil)
@@ -112,9 +112,9 @@ func TestClusterRecipes(t *testing.T) {
 			return strings.Contains(client.ClusterInfo(t.Context()).Val(), "cluster_state:ok")
 		})
 	}
-	for i, template := range templates {
+	for library, template := range templates {
 		t.Run(template, func(t *testing.T) {
-			runRecipe(t, recipeProgram(t, "cluster-"+template, "@1@", blocks[i]), nodes[0].Address)
+			runRecipe(t, recipeProgram(t, "cluster-"+template, "@SEND@", table[library].send, "@SETUP@", predisSetup), nodes[0].Address)
 			for _, p := range nodes {
 				client := harness.GoRedis(t, p, nil)
 				if errors := client.Info(t.Context(), "errorstats").Val(); strings.Contains(errors, "MOVED") {

@@ -101,11 +101,13 @@ func (c *portCluster) startStockClient(t *testing.T, name string, bound errorBou
 	}
 	s.ask = startProgram(t, s.via.address, program, name, "calls")
 	s.call = func(key string) (int64, error) { return s.send("single", key, 1) }
-	s.used = func(t *testing.T, key string) int64 {
-		reply := harness.Throttle(t, c.master(t).Client, key, stockBurst, 1, 3600, 0)
-		return reply[1] - reply[2]
-	}
+	s.used = c.stockUsed
 	return s
+}
+
+func (c *portCluster) stockUsed(t *testing.T, key string) int64 {
+	reply := harness.Throttle(t, c.master(t).Client, key, stockBurst, 1, 3600, 0)
+	return reply[1] - reply[2]
 }
 
 func (s *stockClient) send(way, key string, calls int) (allowed int64, err error) {

@@ -14,7 +14,7 @@ import (
 )
 
 // TestStandalonePort takes stock clients, our libraries and cellgate through the changes of a cluster,
-// each at one address. The manual's table says what to expect of the stock clients. The test is not
+// each at one address. The manual's tables say what to expect of the stock clients. The test is not
 // parallel, because they keep their default timeouts.
 func TestStandalonePort(t *testing.T) {
 	testenv.SkipUnlessAll(t)
@@ -22,9 +22,14 @@ func TestStandalonePort(t *testing.T) {
 	callers := slices.Concat(c.startLibraries(t), c.startGates(t))
 	var stock []*stockClient
 	var rows [][]string // one for each client, although clients that behave alike share a row of the table
-	for _, row := range tableRows(t, "how-to/client-failover.md", "On the standalone port", 5) {
+	table := clientTable(t)
+	for _, row := range tableRows(t, clientsPage, "Pipelines and transactions", 5) {
 		for client := range strings.SplitSeq(row[0], ", ") {
-			rows = append(rows, append([]string{client}, row[1:]...))
+			single := "Error" // also for redis-py made by from_url, whose name is not in the table of clients
+			if strings.HasPrefix(table[client].standalone, resendsCall) {
+				single = resendsCall
+			}
+			rows = append(rows, append([]string{client, single}, row[1:]...))
 		}
 	}
 	for _, row := range rows {

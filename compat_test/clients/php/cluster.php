@@ -24,7 +24,7 @@ function predis(string $node): array
     // Predis sends no command of which it does not know where the key is.
     $client->getConnection()->getClusterStrategy()->setCommandHandler('CL.THROTTLE', fn ($command) => $command->getArgument(0));
     return [
-        fn ($key) => $client->executeCommand(new Predis\Command\RawCommand(['CL.THROTTLE', $key, ...LIMIT])),
+        fn ($key) => $client->executeCommand(Predis\Command\RawCommand::create('CL.THROTTLE', $key, ...LIMIT)),
         fn ($key) => $client->eval(SCRIPT, 1, $key, ...[...LIMIT, 1]),
     ];
 }

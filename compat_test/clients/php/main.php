@@ -101,7 +101,7 @@ final class PredisLibrary
 
     private function call(string $key, int $maxBurst): Predis\Command\RawCommand
     {
-        return new Predis\Command\RawCommand(['CL.THROTTLE', $key, $maxBurst, ...LIMIT]);
+        return Predis\Command\RawCommand::create('CL.THROTTLE', $key, $maxBurst, ...LIMIT);
     }
 
     public function throttle(string $key, int $maxBurst): array

@@ -1,0 +1,120 @@
+package clients_test
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/cellserver/cellserver/internal/testenv"
+)
+
+// tableTimeout is the timeout in the settings of the table of clients.
+const tableTimeout = time.Second
+
+// TestFailoverRecipes takes cluster clients through the changes of a cluster, with the code from the
+// manual's table of clients. The test is not parallel, because they keep that table's timeout.
+func TestFailoverRecipes(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	c := startChartCluster(t)
+	var callers, leaveHungMaster []*caller
+	templates := []string{"go-redis.go", "rueidis.go", "redis-py.py", "ioredis.cjs", "node-redis.cjs"}
+	if testenv.Heavy() {
+		templates = append(templates, "Jedis.java", "Lettuce.java") // slow to start
+	}
+	table := clientTable(t)
+	for _, template := range templates {
+		library, _, _ := strings.Cut(template, ".")
+		row := table[library]
+		each := c.startClusterClient(t, library, "failover-"+template, row)
+		callers = append(callers, each)
+		if !strings.Contains(row.unplanned, "stays with a hung master") {
+			leaveHungMaster = append(leaveHungMaster, each)
+		}
+	}
+	// Each step needs the cluster and the callers to have come through the last.
+	step := func(name string, take func(*testing.T)) {
+		if !t.Run(name, take) {
+			t.FailNow()
+		}
+	}
+	// without keeps the master down until every caller has found the next one.
+	without := func(t *testing.T, master *portNode, l *load) {
+		l.awaitDecisions(t)
+		c.start(master)
+		c.awaitReady(t)
+	}
+
+	step("CLUSTER FAILOVER", func(t *testing.T) {
+		wantInvisible(t, callers, func(l *load) {
+			c.handOver(t, c.fromMaster(t)[1])
+			l.awaitDecisions(t)
+		})
+	})
+	step("stopped master", func(t *testing.T) {
+		wantInvisible(t, callers, func(l *load) {
+			master := c.master(t)
+			master.Stop(syscall.SIGTERM)
+			without(t, master, l)
+		})
+	})
+	step("master stopped while idle", func(t *testing.T) {
+		master := c.master(t)
+		master.Stop(syscall.SIGTERM)
+		without(t, master, startLoad(t, callers))
+	})
+	step("killed master", func(t *testing.T) {
+		l, master := startLoad(t, callers), c.master(t)
+		master.Kill()
+		without(t, master, l)
+	})
+	step("hung master", func(t *testing.T) {
+		l, master := startLoad(t, leaveHungMaster), c.master(t)
+		master.Suspend(t)
+		defer master.Resume(t)
+		l.awaitDecisions(t)
+	})
+}
+
+// tableRate matches the numbers of the limit in any client's syntax.
+var tableRate = regexp.MustCompile(`\b15(\D+)30(\D+)60\b`)
+
+// startClusterClient runs the code in a row of the table, as the user app.
+func (c *portCluster) startClusterClient(t *testing.T, library, template string, row clientRow) *caller {
+	fills := []string{"@SEND@", tableRate.ReplaceAllString(row.send, strconv.Itoa(stockBurst)+"${1}1${2}3600")}
+	for i, code := range row.settings {
+		fills = append(fills, fmt.Sprintf("@%d@", i+1), code)
+	}
+	program := recipeProgram(t, template, fills...)
+	for _, n := range c.nodes {
+		program = append(program, n.Address)
+	}
+	call := startProgram(t, c.nodes[0].Address, program)
+	if _, err := call("warm-up"); err != nil {
+		t.Logf("%s: the first call has failed: %v", library, err) // it also loads the client's code
+	}
+	return &caller{name: library, call: call, used: c.stockUsed, via: new(balancer)} // nothing goes through that balancer
+}
+
+// wantInvisible wants no error from planned changes, and each call counted once. A busy machine can
+// hold any call past its timeout, so the changes are repeated once if that has happened.
+func wantInvisible(t *testing.T, callers []*caller, change func(*load)) {
+	run := func() *load {
+		l := startLoad(t, callers)
+		for range testenv.Size(1, 10) {
+			change(l)
+		}
+		l.stop()
+		return l
+	}
+	l := run()
+	if slices.ContainsFunc(l.tallies, func(each *tally) bool { return each.longestGap >= tableTimeout }) {
+		t.Log("repeating the changes, because a call has reached its timeout")
+		l = run()
+	}
+	l.wantExact(t)
+}

@@ -1,0 +1,44 @@
+package clients_test
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
+)
+
+const clientsPage = "start/redis-clients.md"
+
+// A clientRow is what the manual's table of clients says about one client.
+type clientRow struct {
+	send       string   // the code that sends CL.THROTTLE
+	settings   []string // the pieces of code for cluster mode
+	standalone string   // what a planned change causes on the standalone port
+	unplanned  string
+}
+
+var (
+	clientName = regexp.MustCompile(`^\[?([\w.-]+)`)
+	scriptName = regexp.MustCompile(`\$?\bscript\b`)
+)
+
+// clientTable returns the rows by the first word of the client's name. Of two rows for one client, it
+// returns the second, which is Debian's version. In the code, the script's text takes the place of its name.
+func clientTable(t *testing.T) map[string]clientRow {
+	t.Helper()
+	spans := codeSpans(harness.DocSection(t, clientsPage, "Clients"))
+	script := slices.IndexFunc(spans, func(code string) bool { return strings.HasPrefix(code, "return ") })
+	if script < 0 {
+		t.Fatalf("%s does not give the text of the script", clientsPage)
+	}
+	table := map[string]clientRow{}
+	for _, cells := range tableRows(t, clientsPage, "Clients", 14) {
+		table[clientName.FindStringSubmatch(cells[0])[1]] = clientRow{
+			send:     scriptName.ReplaceAllLiteralString(codeSpans(cells[1])[0], `"`+spans[script]+`"`),
+			settings: codeSpans(cells[2]), standalone: cells[4], unplanned: cells[5],
+		}
+	}
+	return table
+}
