@@ -28,8 +28,8 @@ as_in_container() {
 go_test=(go test) # the laptop stages have their own
 
 # run_tests ARGUMENT... is go test. It shows a line for each package as it ends, then all output of the
-# tests that failed. It fails too if a test is skipped for any reason but the level. Vet has
-# its own stage, and would otherwise run again for each set of build flags.
+# tests that failed. It fails too if a test is skipped for a reason that skipped_on_purpose does not know.
+# Vet has its own stage, and would otherwise run again for each set of build flags.
 run_tests() {
   local status=0 skipped output=$work/last.json
   build_programs
@@ -46,7 +46,7 @@ run_tests() {
     return $status
   fi
   [[ $stage != laptop_* ]] || return 0 # it lacks root and tools on purpose
-  skipped=$(comm -23 <(tests_that skip "$output") <(left_for_all "$output"))
+  skipped=$(comm -23 <(tests_that skip "$output") <(skipped_on_purpose "$output"))
   [[ $stage == guest* ]] || skipped=$(sed '\|/compat_test/guest |d' <<<"$skipped") # only those stages have a kernel
   [[ $stage == kubernetes ]] || skipped=$(sed '\|/compat_test/kubernetes |d' <<<"$skipped")
   [[ -z $skipped ]] || { printf 'skipped:\n%s\n' "$skipped"; return 1; }
@@ -64,9 +64,10 @@ summarize_failures() {
 # tests_that ACTION FILE... lists the tests and subtests that ended so, as PACKAGE TEST.
 tests_that() { jq -r --arg action "$1" 'select(.Action == $action and .Test != null) | "\(.Package) \(.Test)"' "${@:2}" | sort -u; }
 
-# left_for_all FILE lists the tests that testenv.SkipUnlessAll has skipped.
-left_for_all() {
-  jq -r 'select(.Action == "output" and (.Output | endswith(": needs CELLSERVER_ALL=1\n"))) | "\(.Package) \(.Test)"' "$1" | sort -u
+# skipped_on_purpose FILE lists the tests that testenv.SkipUnlessAll or skipOptional in compat_test/clients has skipped.
+skipped_on_purpose() {
+  jq -r 'select(.Action == "output" and (.Output | endswith(": needs CELLSERVER_ALL=1\n") or endswith(", which CI does not install\n")))
+    | "\(.Package) \(.Test)"' "$1" | sort -u
 }
 
 # run_pattern turns the names of tests, one a line, into a -run pattern for just these.
