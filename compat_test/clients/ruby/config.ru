@@ -1,0 +1,22 @@
+# As much of a new Rails application as docs/start/ruby.md needs. The test puts the page's files beside this one.
+
+require 'logger'
+require 'rails'
+require 'action_controller/railtie'
+require 'connection_pool'
+require ENV.fetch('CELLSERVER_GEM')
+
+$stdout.sync = true
+
+class ApplicationController < ActionController::API; end
+
+class Example < Rails::Application
+  config.root = __dir__
+  config.api_only = config.cache_classes = true
+  config.eager_load = false
+  config.secret_key_base = 'unused'
+  config.logger = Logger.new($stdout)
+  config.log_level = :warn
+end
+
+run Example.initialize!
