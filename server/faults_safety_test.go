@@ -23,7 +23,7 @@ const (
 	lossInRecovery  loss = "A [recovery]"
 	lossInPartition loss = "[A network partition]"
 	lossOfReply     loss = "[A reply is lost]"
-	noLoss          loss = "A planned restart or failover | Nothing."
+	noLoss          loss = "A planned restart or failover | Nothing that the server has answered."
 )
 
 // restartedSuccessor is the case of lossInPartition in which the new master goes on from its files.
