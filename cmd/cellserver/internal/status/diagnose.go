@@ -140,7 +140,7 @@ func (g group) checkSlots() *problem {
 		return nil
 	case missing == slot.Count:
 		return &problem{Kind: "slots", Text: "No master has slots: the cluster has not formed, or this node has not joined it.",
-			Remedy: "Start all nodes, and ask each of them.", Page: "docs/operate/cluster.md#creating-a-cluster"}
+			Remedy: "Start all nodes, and ask each of them. If this node has lost its dir, only the others know the cluster.", Page: "docs/operate/cluster.md#creating-a-cluster"}
 	}
 	return &problem{Kind: "slots", Text: "No master has " + describe.Number(int64(missing)) + " of the slots, so calls on their keys fail.",
 		Remedy: "Give them to a node.", Page: "docs/operate/runbooks.md#a-lost-master-without-a-replica"}

@@ -44,8 +44,13 @@ func checkView(n *node) *problem {
 	case n.viewErr != nil:
 		return unreadable("does not list its cluster", n.viewErr)
 	case n.isMember() && id != n.member.ID:
-		return &problem{Kind: "replaced", Text: "is not the node " + n.member.ID + ", which the cluster expects there.",
+		p := &problem{Kind: "replaced", Text: "is not the node " + n.member.ID + ", which the cluster expects there.",
 			Remedy: "Start it with its old dir, or replace the lost node.", Page: "docs/operate/runbooks.md#a-lost-node"}
+		if n.info["listed_nodes"] != "" {
+			p.Remedy = "If it has lost its dir, it replaces that node by itself, a few seconds after the cluster has a leader and a master. " +
+				"Otherwise start it with its old dir."
+		}
+		return p
 	case n.isFlagged():
 		return &problem{Kind: "cut_off", Text: "runs, but the cluster does not hear from it.",
 			Remedy: "Check its masterauth, its disk and the network between the nodes."}
