@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -145,7 +146,9 @@ func TestInstallSteps(t *testing.T) {
 		t.Run(step.page, func(t *testing.T) {
 			realredis.Tool(t, step.tool)
 			clone := freshClone(t)
-			script := strings.Join(indentedCommands(harness.DocSection(t, "start/"+step.page, "Install")), "\n")
+			// A git URL is another way to install, which the packages' own tests try.
+			isFromGit := func(command string) bool { return strings.Contains(command, "git+file:") }
+			script := strings.Join(slices.DeleteFunc(indentedCommands(harness.DocSection(t, "start/"+step.page, "Install")), isFromGit), "\n")
 			folder := clone
 			if strings.Contains(script, "/path/to/clone") {
 				folder, script = t.TempDir(), strings.ReplaceAll(script, "/path/to/clone", clone)
