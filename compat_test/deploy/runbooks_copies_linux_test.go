@@ -97,6 +97,9 @@ func TestRunbookTwoLostDisks(t *testing.T) {
 				r.awaitVoters(3)
 				survivor, lost := r.pods[kept], slices.Delete(slices.Clone(r.pods), kept, kept+1)
 				awaitSavedRoles(survivor, masters[0])
+				harness.WaitFor(t, "the replicas' files have the calls", func() bool { // a first copy is saved in the background
+					return strings.HasSuffix(masters[0].do("WAITAOF", 0, 2, 1000), " 2]")
+				})
 				r.lose(lost...)
 				if how == "has restarted" {
 					survivor.Kill()
