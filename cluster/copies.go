@@ -22,7 +22,7 @@ func (r *Report) hasMore(other *Report) bool {
 	case other.Revision.IsZero(), isUnrelated:
 		return other.IsEmpty && !other.IsCopy && !r.IsEmpty
 	}
-	return r.Revision.In(other.Revision.Lineage).Weigh(other.Revision) > 0
+	return r.Revision.Weigh(other.Revision) > 0
 }
 
 // Copies are the reports of a master and its replicas, as far as those run.

@@ -1,7 +1,6 @@
 package clients_test
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -27,11 +26,7 @@ func installedFor(t *testing.T, name, pins, tool string) string {
 // wantPinned checks that a page's dependencies are those that were installed from a file.
 func wantPinned(t *testing.T, file, dependencies string) {
 	t.Helper()
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(strings.Join(strings.Fields(string(text)), " "), strings.Join(strings.Fields(dependencies), " ")) {
+	if !strings.Contains(strings.Join(strings.Fields(harness.ReadText(t, file)), " "), strings.Join(strings.Fields(dependencies), " ")) {
 		t.Fatalf("%s lacks the page's dependencies:\n%s", file, dependencies)
 	}
 }

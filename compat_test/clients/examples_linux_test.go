@@ -2,7 +2,6 @@ package clients_test
 
 import (
 	"net/http"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -62,20 +61,21 @@ func testExample(t *testing.T, e example) {
 	r := &exampleRun{example: e, cluster: newChartCluster(t), blocked: newCaller()}
 	command := e.build(t, r.codeBlocks(t))
 	r.busy, r.idle = startApplication(t, command), startApplication(t, command)
-	// Each step needs the cluster and the applications to have come through the last.
-	step := func(name string, take func(*testing.T)) {
-		if !t.Run(name, take) {
-			t.FailNow()
-		}
+	step(t, "start before the servers", r.startBeforeServers)
+	step(t, "429", r.useUpLimit)
+	step(t, "CLUSTER FAILOVER", func(t *testing.T) { r.repeatHandover(t, r.failOver) })
+	step(t, "stopped master", func(t *testing.T) { r.repeatHandover(t, r.stopMaster) })
+	step(t, "killed master", r.killMaster)
+	step(t, "hung master", r.hangMaster)
+	step(t, "hung servers", r.hangServers)
+	step(t, "killed servers", r.killServers)
+}
+
+// step runs a subtest, and ends the test if it fails: each step needs the cluster and its clients to have come through the last.
+func step(t *testing.T, name string, take func(*testing.T)) {
+	if !t.Run(name, take) {
+		t.FailNow()
 	}
-	step("start before the servers", r.startBeforeServers)
-	step("429", r.useUpLimit)
-	step("CLUSTER FAILOVER", func(t *testing.T) { r.repeatHandover(t, r.failOver) })
-	step("stopped master", func(t *testing.T) { r.repeatHandover(t, r.stopMaster) })
-	step("killed master", r.killMaster)
-	step("hung master", r.hangMaster)
-	step("hung servers", r.hangServers)
-	step("killed servers", r.killServers)
 }
 
 var (
@@ -85,15 +85,12 @@ var (
 
 // codeBlocks returns the page's code, with the test's addresses and rate.
 func (r *exampleRun) codeBlocks(t *testing.T) (blocks []string) {
-	page, err := os.ReadFile(filepath.Join("../../docs/start", r.page))
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := harness.ReadText(t, filepath.Join("../../docs/start", r.page))
 	pairs := []string{"cellserver:6380", r.cluster.startBalancer(t).address}
 	for i, n := range r.cluster.nodes {
 		pairs = append(pairs, "10.0.0."+strconv.Itoa(i+1)+":6379", testenv.Address(n.Port))
 	}
-	for _, match := range codeBlock.FindAllStringSubmatch(string(page), -1) {
+	for _, match := range codeBlock.FindAllStringSubmatch(page, -1) {
 		code := exampleRate.ReplaceAllString(match[1], "15${1}1${2}"+strconv.Itoa(examplePeriod))
 		code = strings.NewReplacer(pairs...).Replace(code)
 		if strings.Contains(code, "10.0.0.") {

@@ -48,7 +48,7 @@ func startApplication(t *testing.T, commandFor func(port int) []string) *applica
 		close(a.ended)
 	}()
 	t.Cleanup(func() {
-		if text := a.readOutput(t); t.Failed() {
+		if text := harness.ReadText(t, a.output); t.Failed() {
 			t.Logf("the output of %s ends with:\n%s", a.url, text[max(0, len(text)-4000):])
 		}
 	})
@@ -63,17 +63,9 @@ func (a *application) wantRunning(t *testing.T) {
 	}
 }
 
-func (a *application) readOutput(t *testing.T) string {
-	text, err := os.ReadFile(a.output)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(text)
-}
-
 // logged returns how often the application has printed a text.
 func (a *application) logged(t *testing.T, text string) int {
-	return strings.Count(a.readOutput(t), text)
+	return strings.Count(harness.ReadText(t, a.output), text)
 }
 
 var callerCount atomic.Uint32

@@ -36,12 +36,6 @@ func TestFailoverRecipes(t *testing.T) {
 			leaveHungMaster = append(leaveHungMaster, each)
 		}
 	}
-	// Each step needs the cluster and the callers to have come through the last.
-	step := func(name string, take func(*testing.T)) {
-		if !t.Run(name, take) {
-			t.FailNow()
-		}
-	}
 	// without keeps the master down until every caller has found the next one.
 	without := func(t *testing.T, master *portNode, l *load) {
 		l.awaitDecisions(t)
@@ -49,30 +43,30 @@ func TestFailoverRecipes(t *testing.T) {
 		c.awaitReady(t)
 	}
 
-	step("CLUSTER FAILOVER", func(t *testing.T) {
+	step(t, "CLUSTER FAILOVER", func(t *testing.T) {
 		wantInvisible(t, callers, func(l *load) {
 			c.handOver(t, c.fromMaster(t)[1])
 			l.awaitDecisions(t)
 		})
 	})
-	step("stopped master", func(t *testing.T) {
+	step(t, "stopped master", func(t *testing.T) {
 		wantInvisible(t, callers, func(l *load) {
 			master := c.master(t)
 			master.Stop(syscall.SIGTERM)
 			without(t, master, l)
 		})
 	})
-	step("master stopped while idle", func(t *testing.T) {
+	step(t, "master stopped while idle", func(t *testing.T) {
 		master := c.master(t)
 		master.Stop(syscall.SIGTERM)
 		without(t, master, startLoad(t, callers))
 	})
-	step("killed master", func(t *testing.T) {
+	step(t, "killed master", func(t *testing.T) {
 		l, master := startLoad(t, callers), c.master(t)
 		master.Kill()
 		without(t, master, l)
 	})
-	step("hung master", func(t *testing.T) {
+	step(t, "hung master", func(t *testing.T) {
 		l, master := startLoad(t, leaveHungMaster), c.master(t)
 		master.Suspend(t)
 		defer master.Resume(t)
