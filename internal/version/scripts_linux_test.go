@@ -31,7 +31,8 @@ gh() {
 }
 export -f docker gh
 commit() { git add . && git -c user.name=test -c user.email=test@example.com commit -q --allow-empty -m test; }
-release() { .ci/release next "$1" && commit && .ci/release tags; }
+write_notes() { sed -i 's/^Not released yet\.$/& It is faster./' CHANGELOG.md; }
+release() { .ci/release next "$1" && write_notes && commit && .ci/release tags; }
 git init -q
 commit
 first=$(git rev-parse --short=8 HEAD)
@@ -63,6 +64,13 @@ func TestReleaseScripts(t *testing.T) {
 		"the same version": {`! .ci/release next NOW; git status`, []string{"must be higher", "nothing to commit"}, nil},
 		"a lower version":  {`! .ci/release next 0.1.0; git status`, []string{"must be higher", "nothing to commit"}, nil},
 		"next twice":       {`.ci/release next 90.0.0; ! .ci/release next 91.0.0`, []string{"commit or undo"}, nil},
+		"an empty entry": {
+			`.ci/release next 90.0.0; commit; ! .ci/release next 91.0.0; git status`,
+			[]string{"says nothing about 90.0.0", "nothing to commit"}, nil,
+		},
+		"notes after the commit": {
+			`.ci/release next 90.0.0; commit; write_notes; commit; ! .ci/release next 91.0.0 HEAD~`, []string{"says nothing about 90.0.0"}, nil,
+		},
 		"a released commit": {
 			`release 90.0.0; ! .ci/release next 91.0.0 $first`, []string{"do not say 90.0.0"}, nil,
 		},
