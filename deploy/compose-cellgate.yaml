@@ -16,6 +16,7 @@ services:
     <<: *hardened
     build: ..
     image: cellserver:1.0.0
+    pull_policy: build # otherwise Compose first looks for this name on Docker Hub, where it is not ours
     environment: {REDISCLI_AUTH: "${PASSWORD:?the server needs a password}"}
     # The password goes into a file in memory, since ps would show an option. Compose cannot make a
     # secret of a variable for a read-only container.
@@ -34,6 +35,7 @@ services:
     <<: *hardened
     build: {context: .., target: cellgate}
     image: cellgate:1.0.0
+    pull_policy: build
     environment:
       CELLGATE_RULES: /etc/cellgate/rules.yaml
       # Unlike a URL in CELLGATE_STORE, these take any password without escaping.

@@ -27,6 +27,7 @@ services:
   node1:
     <<: *node
     build: .. # for all nodes, since several builds of one name can collide
+    pull_policy: build # otherwise Compose first looks for this name on Docker Hub, where it is not ours
     command: ["--cluster-announce-hostname", "node1"]
     volumes: ["data1:/data"]
   node2:

@@ -100,6 +100,30 @@ func TestChartTakesTheUsualValues(t *testing.T) {
 	}
 }
 
+// The default name is not ours on Docker Hub. An image that the user has chosen is pulled as Kubernetes sees fit.
+func TestChartNeverPullsItsDefaultImage(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	for values, want := range map[string]string{
+		"single=false":                     "Never",
+		"image.tag=latest":                 "Never",
+		"image.pullPolicy=":                "Never",
+		"image.pullPolicy=IfNotPresent":    "IfNotPresent",
+		"image=cellserver:1.0.0":           "null",
+		"image.repository=team/cellserver": "null",
+		"image.registry=example.com":       "null",
+		"global.imageRegistry=example.com": "null",
+		"image.digest=sha256:abc":          "null",
+	} {
+		t.Run(values, func(t *testing.T) {
+			c := renderChart(t, "--set=cellgate.rules=x,"+values)
+			for kind, name := range map[string]string{"StatefulSet": "cellserver", "Deployment": "cellserver-cellgate", "Job": "cellserver-check"} {
+				c.want(kind, name, map[string]string{firstContainer + "imagePullPolicy": want})
+			}
+		})
+	}
+}
+
 func TestChartOnOpenShift(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()

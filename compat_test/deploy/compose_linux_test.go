@@ -70,7 +70,7 @@ func TestComposeHidesThePassword(t *testing.T) {
 }
 
 // TestComposeBuildsEachImageOnce: Compose builds services at once, and Docker can refuse a second image of
-// one name. The other services must not look for that name in a registry.
+// one name. No service may look for that name in a registry.
 func TestComposeBuildsEachImageOnce(t *testing.T) {
 	for _, file := range []string{"compose.yaml", "compose-cellgate.yaml", "compose-cluster.yaml"} {
 		var project struct{ Services map[string]map[string]any }
@@ -85,8 +85,13 @@ func TestComposeBuildsEachImageOnce(t *testing.T) {
 		}
 		for name, service := range project.Services {
 			image := fmt.Sprint(service["image"])
-			if strings.HasPrefix(image, "cell") && (builds[image] != 1 || service["build"] == nil && service["pull_policy"] != "never") {
-				t.Errorf("%s: %s is built %d times, and %s has pull_policy %v", file, image, builds[image], name, service["pull_policy"])
+			policy := "never"
+			if service["build"] != nil {
+				policy = "build"
+			}
+			if strings.HasPrefix(image, "cell") && (builds[image] != 1 || service["pull_policy"] != policy) {
+				t.Errorf("%s: %s is built %d times, and %s has pull_policy %v; want once, and %s",
+					file, image, builds[image], name, service["pull_policy"], policy)
 			}
 		}
 	}

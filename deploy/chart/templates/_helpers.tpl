@@ -42,6 +42,15 @@ warns if a map replaces a boolean.
 {{- end }}
 {{- end }}
 
+{{/* The default image is never pulled, because a name without a registry could lead to somebody else's image. */}}
+{{- define "cellserver.pullPolicy" -}}
+{{- $image := .Values.image | default dict }}
+{{- if kindIs "map" $image }}
+  {{- $isChosen := or (.Values.global).imageRegistry $image.registry $image.repository $image.digest }}
+  {{- if $image.pullPolicy }}{{ $image.pullPolicy }}{{ else if not $isChosen }}Never{{ end }}
+{{- end }}
+{{- end }}
+
 {{/* An upgrade that reuses its values keeps the image of 0.6.0, which has no shell and fewer directives. */}}
 {{- define "cellserver.hasOldImage" -}}
 {{ include "cellserver.image" . | regexFind ":v?0\\.6\\.0\\b" }}

@@ -24,9 +24,9 @@ runtimeClassName: {{ quote . }}
 {{- define "cellserver.container" -}}
 {{- $security := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
 image: {{ include "cellserver.image" . | quote }}
-{{- if kindIs "map" .Values.image }}{{ with .Values.image.pullPolicy }}
+{{- with include "cellserver.pullPolicy" . }}
 imagePullPolicy: {{ . }}
-{{- end }}{{ end }}
+{{- end }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext: {{ include "cellserver.override" (list $security .Values.securityContext) }}
 {{- end }}
