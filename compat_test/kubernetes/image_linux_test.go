@@ -58,11 +58,20 @@ func TestImages(t *testing.T) {
 	}
 	s.run(`buildah run -v "$PWD/deploy/cellgate:/rules:ro" cellgate /bin/ratelimit validate /rules/rules.yaml`)
 
-	// The image's user starts the entry point, which answers and writes to the volume.
+	// The image's user starts the entry point, which decides and writes to the volume.
 	s.with(fmt.Sprint("PORT=", testenv.FreePort(t))).want(`buildah run --env PORT=$PORT cellserver sh -ec '
 		docker-entrypoint.sh --include /etc/durable.conf --bind 127.0.0.1 --port $PORT >&2 &
 		trap "kill $!; wait" EXIT
 		until redis-cli -p $PORT ping | grep -q PONG; do kill -0 $!; sleep 0.1; done
+		redis-cli -p $PORT CL.THROTTLE user123 15 30 60 | xargs
 		id -u
-		ls -d /data/appendonlydir'`, "65532\n/data/appendonlydir")
+		ls -d /data/appendonlydir'`, "0 16 15 -1 2\n65532\n/data/appendonlydir")
+
+	// That image has no shell, so cellgate is called from outside.
+	s.with(fmt.Sprint("PORT=", testenv.FreePort(t))).want(`
+		buildah run -v "$PWD/deploy/cellgate:/rules:ro" --env HOST=127.0.0.1 --env GRPC_HOST=127.0.0.1 --env DEBUG_HOST=127.0.0.1 \
+			--env PROMETHEUS_ADDR= cellgate /cellgate --rules /rules/rules.yaml --port $PORT --grpc-port 0 --debug-port 0 >&2 &
+		trap "kill $!; wait" EXIT
+		until curl -s -o /dev/null 127.0.0.1:$PORT/healthcheck; do kill -0 $!; sleep 0.1; done
+		for _ in 1 2 3 4; do curl -s -o /dev/null -w '%{http_code}\n' 127.0.0.1:$PORT/check; done | xargs`, "200 200 200 429")
 }
