@@ -93,23 +93,26 @@ func TestReadmeCommands(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	lines := indentedCommands(harness.ReadText(t, "../../README.md"))
-	if len(lines) != 20 || lines[0] != "go run ./cmd/cellserver" || !strings.Contains(lines[1], "CL.THROTTLE") || lines[7] != "go test ./..." {
-		t.Fatalf("want the server, CL.THROTTLE with its reply, the tests, a replay with its report, three commands on a policy and status: %q", lines)
+	if len(lines) != 26 || lines[1] != "go run ./cmd/cellserver" || !strings.Contains(lines[2], "CL.THROTTLE") || lines[8] != "go test ./..." {
+		t.Fatalf("want the clone, the server, CL.THROTTLE with its reply, the tests, four commands on a policy, and a replay: %q", lines)
 	}
+	command := func(line int) string { return strings.TrimPrefix(lines[line], "$ ") }
 	reply := ""
-	for _, line := range lines[2:7] {
+	for _, line := range lines[3:8] {
 		reply += strings.Fields(line)[2] + `\n`
 	}
 	s := openTerminals(t)
-	ended := s.serve(lines[0], s.store)
-	s.prints(strings.TrimPrefix(lines[1], "$ "), "^"+reply+"$")
+	ended := s.serve(command(1), s.store)
+	s.prints(command(2), "^"+reply+"$")
 	s.prints("redis-cli SHUTDOWN", `^$`)
 	<-ended
-	s.prints(strings.TrimPrefix(lines[8], "$ "), regexp.QuoteMeta(strings.Join(lines[10:14], "\n")))
-	s.serve(lines[14], s.store)
-	s.prints(lines[15], `^OK\n$`)
-	s.prints(lines[16], `(?s)^0\n.*burst 200`)
-	s.prints(strings.TrimPrefix(lines[17], "$ ")+" --url redis://127.0.0.1:6379", lines[19])
+	s.serve(command(9), s.store)
+	s.prints(command(10), "^"+lines[11]+`\n$`)
+	s.prints(command(12), "^"+lines[13]+`\n$`)
+	// The columns' widths and the time until the month ends depend on the day.
+	usedAndLeft := strings.Join(strings.Fields(lines[18])[:5], " +")
+	s.prints(command(14)+" --url redis://127.0.0.1:6379", "(?s)^"+regexp.QuoteMeta(lines[15])+".*burst 200.*"+usedAndLeft)
+	s.prints(command(20), regexp.QuoteMeta(strings.Join(lines[22:], "\n")))
 }
 
 func TestPolicyTourCommands(t *testing.T) {
@@ -137,18 +140,18 @@ func TestInstallSteps(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	program := harness.CodeBlocks(t, "start/go.md", "Limit requests", 1)[0]
-	for _, step := range []struct{ page, tool, use string }{
-		{"install.md", "go", `"$GOBIN/cellserver" check deploy/policies.conf && "$GOBIN/cellgate" validate deploy/cellgate/rules.yaml`},
-		{"go.md", "go", `printf %s "$PROGRAM" >main.go && go mod tidy && go build`},
-		{"python.md", "python3", `python -c 'import cellserver.asgi, fastapi, uvicorn'`},
-		{"node.md", "npm", `node -e 'require("cellserver/express"); require("express")'`},
+	for _, step := range []struct{ page, section, tool, use string }{
+		{"install.md", "With Go", "go", `"$GOBIN/cellserver" check deploy/policies.conf && "$GOBIN/cellgate" validate deploy/cellgate/rules.yaml`},
+		{"go.md", "Install", "go", `printf %s "$PROGRAM" >main.go && go mod tidy && go build`},
+		{"python.md", "Install", "python3", `python -c 'import cellserver.asgi, fastapi, uvicorn'`},
+		{"node.md", "Install", "npm", `node -e 'require("cellserver/express"); require("express")'`},
 	} {
 		t.Run(step.page, func(t *testing.T) {
 			realredis.Tool(t, step.tool)
 			clone := freshClone(t)
 			// A git URL is another way to install, which the packages' own tests try.
 			isFromGit := func(command string) bool { return strings.Contains(command, "git+file:") }
-			script := strings.Join(slices.DeleteFunc(indentedCommands(harness.DocSection(t, "start/"+step.page, "Install")), isFromGit), "\n")
+			script := strings.Join(slices.DeleteFunc(indentedCommands(harness.DocSection(t, "start/"+step.page, step.section)), isFromGit), "\n")
 			folder := clone
 			if strings.Contains(script, "/path/to/clone") {
 				folder, script = t.TempDir(), strings.ReplaceAll(script, "/path/to/clone", clone)
