@@ -139,7 +139,10 @@
 //	new.go serve.go startup.go announce.go exposure.go reload.go shutdown.go shutdown_options.go
 //	driver.go                        the role and the shutdown, as package lifecycle decides them
 //	stop.go redirect.go              the last replies, and those after a handover
-//	config.go deprecated.go          exported helpers
+//	clocks.go                        the store's clock, where it differs from the machine's
+//	config.go checkconfig.go         exported helpers
+//	deprecated.go                    exported names that only older programs need
+//	machine.go testhook.go           what tests may replace or do
 //	wiring.go adapters.go report.go  what the packages in server/internal get
 //
 // The path of a call:
@@ -162,14 +165,18 @@
 //
 // Replication, where a replica is a connection, and the cluster, where all loops change at once:
 //
-//	role.go failover.go rollback.go
+//	role.go failover.go rollback.go diverged.go
 //	replicas.go attach.go stream.go feed.go fullsync.go confirm.go parting.go
 //	clustering.go clustermap.go yield.go leaderreport.go complete.go carry.go busconn.go busreserve.go
 //	standalone.go standaloneconn.go         the port on which a cluster looks like one server
+//	standaloneadmin.go                      keeping commands on that port from breaking the cluster
 //	databases.go                            who may use a database other than 0
+//	digests.go                              comparing the policies with those of other servers
+//	storedscripts.go                        changing the scripts that outlive a restart
 //	refusals.go                             reporting the clients that cannot work
 //	testmode.go                             the clock and the rejected calls of a server for tests
-//	callerrors.go problems.go               what package health learns of errors and of other nodes
+//	callerrors.go connerrors.go             what package health learns of errors
+//	problems.go                             what it learns of this server and of other nodes
 //	redact.go                               keeping passwords out of what others see
 //
 // The commands are in cmd_*.go, and handlers.go lists them by name.
