@@ -163,7 +163,7 @@ func TestPlansPage(t *testing.T) {
 
 // TestManualHasEveryCommand checks that each CL. command has a section with its syntax and an example.
 func TestManualHasEveryCommand(t *testing.T) {
-	var documented, served []string
+	var documented []string
 	sections := manualSections(t, "reference/commands-throttle.md")
 	maps.Copy(sections, manualSections(t, "reference/commands-policies.md"))
 	for heading, text := range sections {
@@ -180,14 +180,55 @@ func TestManualHasEveryCommand(t *testing.T) {
 			}
 		}
 	}
+	slices.Sort(documented)
+	if served := servedLimitCommands(); !slices.Equal(documented, served) {
+		t.Errorf("the manual has sections for\n%v\nthe command table has\n%v", documented, served)
+	}
+}
+
+// servedLimitCommands returns the sorted names of the server's CL. commands, in upper case.
+func servedLimitCommands() (names []string) {
 	for _, c := range command.All() {
 		if strings.HasPrefix(c.Name, "cl.") {
-			served = append(served, strings.ToUpper(c.Name))
+			names = append(names, strings.ToUpper(c.Name))
 		}
 	}
-	slices.Sort(documented)
-	slices.Sort(served)
-	if !slices.Equal(documented, served) {
-		t.Errorf("the manual has sections for\n%v\nthe command table has\n%v", documented, served)
+	slices.Sort(names)
+	return names
+}
+
+// TestCommandIndex checks that the index has one row for each CL. command of the server, and no other row.
+func TestCommandIndex(t *testing.T) {
+	row := regexp.MustCompile("(?m)^\\| \\[`(CL\\.[^`]+)`\\]\\(")
+	rows := map[string]int{}
+	for _, text := range manualSections(t, "reference/commands.md") {
+		for _, match := range row.FindAllStringSubmatch(text, -1) {
+			rows[match[1]]++
+		}
+	}
+	for _, name := range servedLimitCommands() {
+		if rows[name] != 1 {
+			t.Errorf("docs/reference/commands.md has %d rows for the server's command %s, want 1", rows[name], name)
+		}
+		delete(rows, name)
+	}
+	for name := range rows {
+		t.Errorf("docs/reference/commands.md lists %s, which the server does not have", name)
+	}
+}
+
+// TestLabelledCheckReply compares the values in the manual's labelled output of redis-cli with the server's reply.
+func TestLabelledCheckReply(t *testing.T) {
+	_, rest, _ := strings.Cut(manualSections(t, "reference/commands-policies.md")["CL.CHECK"], "127.0.0.1:6379> ")
+	call, rest, _ := strings.Cut(rest, "\n")
+	output, _, _ := strings.Cut(rest, "\n\n")
+	var values []string
+	for _, match := range regexp.MustCompile(`\) (".*"|-?\d+) +#`).FindAllStringSubmatch(output, -1) {
+		values = append(values, match[1])
+	}
+	reply := dial(t, startFrozenServer(t, manualTime, withShippedPolicies(t))).run(call)
+	got := strings.NewReplacer("[", "", "]", "").Replace(reply)
+	if want := strings.Join(values, " "); got != want {
+		t.Errorf("%s\nserver: %s\nmanual: %s", call, got, want)
 	}
 }
