@@ -148,7 +148,7 @@ func testSingleThenTLS(s shell) {
 	s.run("helm install cellserver deploy/chart --create-namespace --set single=true")
 	s.awaitPods("cellserver", 1)
 	wantKept := s.remember()
-	s.follow("Growing", 3) // the next step is for pods that are not ready
+	s.follow("Turning a single pod into a cluster", 0) // the next step is for pods that are not ready
 	s.awaitPods("cellserver", 3)
 
 	made := harness.MakeCertificatesFor(s.t, "*.cellserver-pods.single.svc", net.IPv4(127, 0, 0, 1))
