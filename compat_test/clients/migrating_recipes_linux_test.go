@@ -20,7 +20,7 @@ import (
 // library belongs to the one before.
 func libraryRows(t *testing.T) map[string][][]string {
 	rows, library := make(map[string][][]string), ""
-	for _, row := range tableRows(t, "how-to/from-a-library.md", "Replace it with a command", 9) {
+	for _, row := range tableRows(t, "how-to/from-a-library.md", "Replacing it with a command", 9) {
 		if name := regexp.MustCompile(`^([\w-]+): `).FindStringSubmatch(row[0]); name != nil {
 			library = name[1]
 		}
