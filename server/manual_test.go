@@ -144,7 +144,7 @@ func TestPlansPage(t *testing.T) {
 		c := dial(t, s)
 		c.run("CL.ASSIGN initech PLAN pro")
 		c.run("CL.ASSIGN acme EXTRA tokens month 7")
-		_, recipe, _ := strings.Cut(manualSections(t, "how-to/sync.md")["# Sync plans from your database"], "```sh\n")
+		_, recipe, _ := strings.Cut(manualSections(t, "how-to/sync.md")["Running a sync"], "```sh\n")
 		recipe, _, _ = strings.Cut(recipe, "```")
 		script := strings.NewReplacer("cellserver", testenv.Program(t, "cellserver"), "127.0.0.1:6379", address(s)).
 			Replace(recipe)
