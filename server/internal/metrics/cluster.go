@@ -17,7 +17,7 @@ var clusterMetrics = []metricRow{
 		func(s *scrape, _ *cluster.View) float64 { return flag(s.state.MayDecide) }),
 	ofCluster("cellserver_cluster_leader_known", "1 if the node knows which node leads the cluster. Without a leader nobody takes over from a node that fails.",
 		func(s *scrape, _ *cluster.View) float64 { return flag(s.state.KnowsLeader) }),
-	{"cellserver_cluster_slots", "Slots by who serves them: this node, others, or nobody, as they have no owner or it has failed.", gauge, "served_by",
+	{"cellserver_cluster_slots", "Hash slots by who serves them: this node, others, or nobody. Nobody serves a slot whose owner is missing or has failed.", gauge, "served_by",
 		func(s *scrape, _ *stats.Totals, tell tell) {
 			if v := s.state.View; v != nil {
 				tell(float64(v.Census.Own), "this")
@@ -35,7 +35,7 @@ var clusterMetrics = []metricRow{
 	ofCluster("cellserver_cluster_failed_nodes", "Nodes that have failed or do not answer.", func(s *scrape, v *cluster.View) float64 {
 		return float64(v.Census.Failed + s.state.SilentNodes)
 	}),
-	ofCluster("cellserver_cluster_replicas", "Replicas that the map gives this node, connected or not.", func(_ *scrape, v *cluster.View) float64 {
+	ofCluster("cellserver_cluster_replicas", "Replicas that the cluster has assigned to this node, connected or not.", func(_ *scrape, v *cluster.View) float64 {
 		if v.Self == nil {
 			return 0
 		}

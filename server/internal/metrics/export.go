@@ -92,7 +92,7 @@ func newExporter(source *info.Source, state func() State) *exporter {
 		calls: prometheus.NewDesc("cellserver_command_duration_seconds",
 			"How long calls took in the server, by command. The calls of a batch share its time.", []string{"command"}, nil),
 		passes: prometheus.NewDesc("cellserver_pass_duration_seconds",
-			"How long event loops took for a pass that had work: a client may wait as long before its call is read.", nil, nil),
+			"How long each busy iteration of an event loop took. A client may wait this long before its call is read.", nil, nil),
 	}
 	for _, row := range metricRows {
 		var labels []string

@@ -74,16 +74,16 @@ var limitMetrics = []metricRow{
 			tell(flag(slices.Contains(s.state.Problems, kind)), kind)
 		}
 	}},
-	{"cellserver_keys", "Keys by database, expired ones that are not swept yet included.", gauge, "db",
+	{"cellserver_keys", "Keys by database, including expired keys that have not been removed yet.", gauge, "db",
 		byDatabase(func(t *stats.Totals, db int) int { return t.Keys[db] })},
-	{"cellserver_string_keys", "Those of cellserver_keys that are not TATs: counters, other strings, and the state of SLIDING, LOG and permits.", gauge, "db",
+	{"cellserver_string_keys", "Those of cellserver_keys that are not buckets or windows: counters, other strings, and the state of SLIDING, LOG and permits.", gauge, "db",
 		byDatabase(func(t *stats.Totals, db int) int { return t.Strings[db] })},
-	{"cellserver_keys_without_expiry", "Those of cellserver_keys that stay until they are deleted. A counter among them never starts again.", gauge, "db",
+	{"cellserver_keys_without_expiry", "Those of cellserver_keys that stay until they are deleted. A counter among them never resets.", gauge, "db",
 		byDatabase(func(t *stats.Totals, db int) int { return t.Lasting[db] })},
-	one(counter, "cellserver_expired_keys_total", "Keys that were reclaimed because they had expired, as a limit does when it is full again.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.Expired) }),
+	one(counter, "cellserver_expired_keys_total", "Keys that were reclaimed because they had expired, as a limit's key does when the limit resets.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.Expired) }),
 	one(counter, "cellserver_evicted_keys_total", "Live keys that were removed because of maxmemory: their callers start with a full limit.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.Evicted) }),
 	one(counter, "cellserver_evicted_tickets_total", "Tickets among the evicted keys, open or settled: their requests may be charged twice.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.EvictedTickets) }),
-	one(counter, "cellserver_evicted_budgets_total", "Evicted bans, keys with over an hour left, and keys that have spent over one token and 10% of their limit: their callers start anew.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.EvictedBudgets) }),
+	one(counter, "cellserver_evicted_budgets_total", "Evicted bans, keys with over an hour left, and keys that have spent over one token and 10% of their limit: their callers' limits reset.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.EvictedBudgets) }),
 	one(gauge, "cellserver_open_tickets", "Reservations that are not settled. One counts once for each hash slot of its callers.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.OpenTickets) }),
 	one(gauge, "cellserver_tickets_bytes", "Estimated memory of open and settled tickets.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.TicketBytes) }),
 }
@@ -146,9 +146,9 @@ func byCommand(count func(c *observe.CommandCounters) uint64) func(*scrape, *sta
 
 var shardMetrics = []metricRow{
 	{"cellserver_shard_keys", "Keys by shard.", gauge, "shard", byShard(func(l stats.LoopTotals) float64 { return float64(l.Keys) })},
-	{"cellserver_shard_decisions_total", "Limits decided by shard: where one has much more than the others, a few keys get most calls.", counter, "shard", byShard(func(l stats.LoopTotals) float64 { return float64(l.Decisions) })},
+	{"cellserver_shard_decisions_total", "Limits decided, by shard. If one shard decides far more than the others, a few keys get most calls.", counter, "shard", byShard(func(l stats.LoopTotals) float64 { return float64(l.Decisions) })},
 	{"cellserver_loop_commands_total", "Calls by the event loop of the client that sent them.", counter, "shard", byShard(func(l stats.LoopTotals) float64 { return float64(l.Commands) })},
-	{"cellserver_foreign_calls_total", "Calls on keys of another event loop's shard. The way is always borrowed, and sent stays 0.",
+	{"cellserver_foreign_calls_total", "Calls on keys of another event loop's shard. All count under way=borrowed, and way=sent stays 0.",
 		counter, "way", func(_ *scrape, t *stats.Totals, tell tell) {
 			tell(float64(t.Borrowed), "borrowed")
 			tell(float64(t.Sent), "sent")
@@ -168,7 +168,7 @@ var clientMetrics = []metricRow{
 	one(gauge, "cellserver_connections", "Connections of clients and replicas.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.connections.Open) }),
 	one(gauge, "cellserver_max_connections", "The setting maxclients.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.config.MaxClients) }),
 	one(counter, "cellserver_connections_accepted_total", "Connections that clients opened.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.connections.Accepted) }),
-	{"cellserver_connections_refused_total", "Connections closed at once, by the directive that asked for it.", counter, "reason", func(s *scrape, _ *stats.Totals, tell tell) {
+	{"cellserver_connections_refused_total", "Connections that were closed on arrival, by the directive that caused it.", counter, "reason", func(s *scrape, _ *stats.Totals, tell tell) {
 		strangers := s.connections.Protected
 		tell(float64(strangers), "protected-mode")
 		tell(float64(max(0, s.connections.Rejected-strangers)), "maxclients")
@@ -178,7 +178,7 @@ var clientMetrics = []metricRow{
 			tell(float64(count), refusals.Reason(reason).String())
 		}
 	}},
-	{"cellserver_connections_closed_total", "Connections closed to protect others, by the directive that asked for it.", counter, "reason", func(_ *scrape, t *stats.Totals, tell tell) {
+	{"cellserver_connections_closed_total", "Connections that were closed to protect other clients, by the directive that caused it.", counter, "reason", func(_ *scrape, t *stats.Totals, tell tell) {
 		tell(float64(t.QueryLimitCloses), "client-query-buffer-limit")
 		tell(float64(t.OutputLimitCloses), "client-output-buffer-limit")
 		tell(float64(t.EvictedClients), "maxmemory-clients")
@@ -234,13 +234,13 @@ var replicationMetrics = []metricRow{
 		tell(flag(s.replication.Master == nil), "master")
 		tell(flag(s.replication.Master != nil), "replica")
 	}},
-	one(gauge, "cellserver_replication_offset_bytes", "How far the server is in the replication stream.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.replication.History.Offset) }),
-	{"cellserver_master_link_up", "At a replica: 1 while the master's changes are coming.", gauge, "master", func(s *scrape, _ *stats.Totals, tell tell) {
+	one(gauge, "cellserver_replication_offset_bytes", "The server's offset in the replication stream.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.replication.History.Offset) }),
+	{"cellserver_master_link_up", "At a replica: 1 while it is receiving the master's changes.", gauge, "master", func(s *scrape, _ *stats.Totals, tell tell) {
 		if k := s.replication.Master; k != nil {
 			tell(flag(k.IsUp), net.JoinHostPort(k.Host, strconv.Itoa(k.Port)))
 		}
 	}},
-	{"cellserver_replica_lag_seconds", "At a master: time since each replica last said how far it is.", gauge, "replica", func(s *scrape, _ *stats.Totals, tell tell) {
+	{"cellserver_replica_lag_seconds", "At a master: time since each replica last acknowledged its offset.", gauge, "replica", func(s *scrape, _ *stats.Totals, tell tell) {
 		for address, r := range s.replicaStandings() {
 			tell(r.Lag.Seconds(), address)
 		}

@@ -59,12 +59,12 @@ func New(config settings.Metrics) *Metrics {
 	m.responseTime = with.NewHistogram(prometheus.HistogramOpts{
 		Name: standard + "response_time_seconds", Help: "Time to answer a call over gRPC.", ConstLabels: method, Buckets: buckets,
 	})
-	const errorHelp = "Requests in which the store failed (redis_error) or that were faulty (service_error)."
+	const errorHelp = "Requests in which the store failed (redis_error) or that were invalid (service_error)."
 	m.StoreErrors = counter(standard+"should_rate_limit_error", errorHelp, prometheus.Labels{"err_type": "redis_error"})
 	m.BadRequests = counter(standard+"should_rate_limit_error", errorHelp, prometheus.Labels{"err_type": "service_error"})
 	m.Shadowed = counter(standard+"global_shadow_mode", "Requests that passed only because of the global shadow mode.", nil)
 	m.loads = counter(standard+"config_load_success", "Times that rules were loaded.", nil)
-	m.loadErrors = counter(standard+"config_load_error", "Times that faulty rules were rejected.", nil)
+	m.loadErrors = counter(standard+"config_load_error", "Times that invalid rules were rejected.", nil)
 
 	m.DroppedCharges = counter("cellgate_charges_dropped_total", "Costs and refunds that may never have reached the store.", nil)
 	m.stale = gauge("cellgate_rules_stale", "1 if the latest rules were rejected, so that older ones apply.")

@@ -24,7 +24,7 @@ var ignorable = []struct {
 		"REDIS_CLUSTER_PIPELINE_PARALLELISM",
 	}},
 	{"cellgate starts without the store and keeps trying to connect", []string{"REDIS_STARTUP_*"}},
-	{"a key expires when its limit is full again", []string{"EXPIRATION_JITTER_MAX_SECONDS"}},
+	{"a key expires when its limit resets", []string{"EXPIRATION_JITTER_MAX_SECONDS"}},
 	{"there is one store for all units", []string{"REDIS_PERSECOND_*"}},
 	{"there is no Memcached backend", []string{"MEMCACHE_*"}},
 	{"the wait doubles from XDS_CLIENT_BACKOFF_INITIAL_INTERVAL", []string{

@@ -32,7 +32,7 @@ var (
 		{Name: "limits-only", Help: "count plain strings as skipped"},
 		{Name: "against", Value: "OLD", Help: "say what is lost if the policy file replaces OLD"},
 	}
-	sampleOption   = cli.Option{Name: "sample", Value: "N|all", Help: "read so many keys of each database (default 100000)"}
+	sampleOption   = cli.Option{Name: "sample", Value: "N|all", Help: "read this many keys of each database (default 100000)"}
 	connectOptions = slices.Concat([]cli.Option{{Name: "url", Value: "URL", Help: "check the Redis at this URL"}}, remote.TLSOptions)
 )
 

@@ -17,9 +17,9 @@ import (
 
 // TLSOptions are those that At reads.
 var TLSOptions = []cli.Option{
-	{Name: "cacert", Value: "FILE", Help: "trust these authorities"},
+	{Name: "cacert", Value: "FILE", Help: "trust the CA certificates in this file"},
 	{Name: "cert", Value: "FILE", Help: "present this client certificate"},
-	{Name: "key", Value: "FILE", Help: "use this private key for it"},
+	{Name: "key", Value: "FILE", Help: "use this private key for that certificate"},
 }
 
 // URLHelp explains the forms of a URL.

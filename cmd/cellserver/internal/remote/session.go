@@ -15,7 +15,7 @@ import (
 
 // ReportOptions are those of a command that reads through a Session, and prints a report.
 var ReportOptions = slices.Concat(Options, []cli.Option{
-	{Name: "timeout", Value: "TIME", Help: "wait so long for each answer (default 3s)"},
+	{Name: "timeout", Value: "TIME", Help: "wait this long for each answer (default 3s)"},
 	cli.JSON,
 })
 
