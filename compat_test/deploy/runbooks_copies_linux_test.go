@@ -31,6 +31,14 @@ func awaitSavedRoles(n, master *managedNode) {
 	})
 }
 
+// awaitSavedCopies waits until the files of both replicas have a master's calls. A replica saves its first
+// copy in the background, and restarts empty if it is killed before that is done.
+func awaitSavedCopies(master *managedNode) {
+	harness.WaitFor(master.fleet.t, "the replicas' files have the calls", func() bool {
+		return strings.HasSuffix(master.do("WAITAOF", 0, 2, 1000), " 2]")
+	})
+}
+
 // crashWithStaleReplica kills the three pods of a chart, of which one has missed the last calls.
 func crashWithStaleReplica(t *testing.T) (r *release, master, complete, stale *managedNode) {
 	r = renderChart(t).install()
@@ -40,6 +48,7 @@ func crashWithStaleReplica(t *testing.T) (r *release, master, complete, stale *m
 	for _, n := range replicas {
 		awaitSavedRoles(n, masters[0])
 	}
+	awaitSavedCopies(masters[0])
 	r.lose(replicas[0])
 	r.spend()
 	r.lose(replicas[1], masters[0])
@@ -97,9 +106,7 @@ func TestRunbookTwoLostDisks(t *testing.T) {
 				r.awaitVoters(3)
 				survivor, lost := r.pods[kept], slices.Delete(slices.Clone(r.pods), kept, kept+1)
 				awaitSavedRoles(survivor, masters[0])
-				harness.WaitFor(t, "the replicas' files have the calls", func() bool { // a first copy is saved in the background
-					return strings.HasSuffix(masters[0].do("WAITAOF", 0, 2, 1000), " 2]")
-				})
+				awaitSavedCopies(masters[0])
 				r.lose(lost...)
 				if how == "has restarted" {
 					survivor.Kill()
