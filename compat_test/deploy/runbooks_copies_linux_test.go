@@ -82,7 +82,10 @@ func TestRunbookKeysSetAside(t *testing.T) {
 	r.statusAt(stale, "#keys-that-were-set-aside")
 
 	steps, port := runbook(t, "Keys that were set aside", 2), testenv.FreePort(t)
-	words := strings.Fields(strings.NewReplacer(`"$DIR"`, complete.dir, "7379", fmt.Sprint(port), `""`, "").Replace(steps[0]))
+	folder := t.TempDir() + "/copy"
+	copying, viewing, _ := strings.Cut(strings.TrimSpace(steps[0]), "\n")
+	r.wantOutput("", copying, "DIR="+complete.dir, "COPY="+folder)
+	words := strings.Fields(strings.NewReplacer(`"$COPY"`, folder, "7379", fmt.Sprint(port), `""`, "").Replace(viewing))
 	viewer := harness.LaunchCommand(t, testenv.Command(harness.Binary(t, false), words[1:]...), port)
 	if got := harness.Throttle(t, harness.GoRedis(t, viewer, nil), fleetKey(0), fleetLimit-1, 1, 3600, 0); got[2] != fleetLimit-2 {
 		t.Errorf("the file has %v", got)
