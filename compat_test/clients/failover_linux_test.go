@@ -32,7 +32,7 @@ func TestFailoverRecipes(t *testing.T) {
 		row := table[library]
 		each := c.startClusterClient(t, library, "failover-"+template, row)
 		callers = append(callers, each)
-		if !strings.Contains(row.unplanned, "stays with a hung master") {
+		if !strings.Contains(row.unplanned, "keeps calling a hung master") {
 			leaveHungMaster = append(leaveHungMaster, each)
 		}
 	}

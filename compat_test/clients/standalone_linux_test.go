@@ -136,7 +136,7 @@ func (s *stockClient) cutOutcome(t *testing.T, way string, calls int) string {
 		outcome = "Error"
 	}
 	if used != allowed {
-		outcome += fmt.Sprintf(", but %d count", used)
+		outcome += fmt.Sprintf(", but %d calls are counted", used)
 	}
 	return outcome
 }

@@ -11,7 +11,7 @@ import (
 
 const clientsPage = "start/redis-clients.md"
 
-// A clientRow is what the manual's table of clients says about one client.
+// A clientRow is what the manual's two tables of clients say about one client.
 type clientRow struct {
 	send       string   // the code that sends CL.THROTTLE
 	settings   []string // the pieces of code for cluster mode
@@ -28,16 +28,21 @@ var (
 // returns the second, which is Debian's version. In the code, the script's text takes the place of its name.
 func clientTable(t *testing.T) map[string]clientRow {
 	t.Helper()
-	spans := codeSpans(harness.DocSection(t, clientsPage, "Clients"))
+	spans := codeSpans(harness.DocSection(t, clientsPage, "Calls and settings"))
 	script := slices.IndexFunc(spans, func(code string) bool { return strings.HasPrefix(code, "return ") })
 	if script < 0 {
 		t.Fatalf("%s does not give the text of the script", clientsPage)
 	}
 	table := map[string]clientRow{}
-	for _, cells := range tableRows(t, clientsPage, "Clients", 14) {
-		table[clientName.FindStringSubmatch(cells[0])[1]] = clientRow{
+	outcomes := tableRows(t, clientsPage, "What a failover does to calls", 14)
+	for i, cells := range tableRows(t, clientsPage, "Calls and settings", len(outcomes)) {
+		name := clientName.FindStringSubmatch(cells[0])[1]
+		if other := clientName.FindStringSubmatch(outcomes[i][0])[1]; other != name {
+			t.Fatalf("row %d of %s is %s in one table and %s in the other, want the same order", i+1, clientsPage, name, other)
+		}
+		table[name] = clientRow{
 			send:     scriptName.ReplaceAllLiteralString(codeSpans(cells[1])[0], `"`+spans[script]+`"`),
-			settings: codeSpans(cells[2]), standalone: cells[4], unplanned: cells[5],
+			settings: codeSpans(cells[2]), standalone: outcomes[i][2], unplanned: outcomes[i][3],
 		}
 	}
 	return table
