@@ -56,8 +56,9 @@ func TestGoStartPageTest(t *testing.T) {
 		t.Fatal(err)
 	}
 	harness.WriteText(t, filepath.Join(dir, "policies.conf"), string(policies))
-	harness.WriteText(t, filepath.Join(dir, "app_test.go"), `package app; import ("testing"; "`+modulePath+`/limiter"; "`+modulePath+"/limiter/limitertest\")\n"+
-		source+strings.NewReplacer("TestPro", "TestTypo", `"pro"`, `"por"`).Replace(source))
+	_, test, _ := strings.Cut(source, "func TestPro")
+	mistyped := "func TestTypo" + strings.ReplaceAll(test, `"pro"`, `"por"`)
+	harness.WriteText(t, filepath.Join(dir, "app_test.go"), source+mistyped)
 	output, _ := testenv.Command("go", "test", "-v", filepath.Join(dir, "app_test.go")).CombinedOutput()
 	if !regexp.MustCompile(`(?s)--- PASS: TestPro.*app_test.go:\d+: limitertest: unknown plan "por".*--- FAIL: TestTypo`).Match(output) {
 		t.Errorf("the output is:\n%s", output)

@@ -21,7 +21,7 @@ function examples(path, count) {
 }
 
 const PAGE = 'docs/reference/node.md'
-const [first, policyTest] = examples('docs/start/node.md', 2)
+const [first, limiter, policyTest] = examples('docs/start/node.md', 3)
 const [readme] = examples('clients/node/README.md', 1)
 const reference = examples(PAGE, 13)
 const [shutdown, express, fastify, hono, login, ownRefusal, chat, report, routeHandler, worker] = reference.slice(3)
@@ -64,7 +64,7 @@ function streaming(example, framework, raw, route) {
 const programs = {
   first, readme, express, fastify, hono, worker,
   bundled: first,
-  limiter: "import { Limiter } from 'cellserver'\nexport const limiter = new Limiter()",
+  limiter,
   'policy-test': policyTest,
   next: `${routeHandler}
     const userOf = async (request: Request) => request.url
@@ -172,8 +172,9 @@ test('the packed package', { concurrency: 3 }, async t => {
       assert.equal((await request(port)).status, 503)
     }),
 
-    t.test('runs the test of a policy file', async () => {
+    t.test('runs the test of a policy file', async t => {
       cpSync(policies[1], join(cwd, 'policies.conf'))
+      await prepare(t, 'limiter', []) // The limiter's own server has no policies, so only the test's server can pass.
       const { stdout } = await run(process.execPath, ['--test', 'policy-test.mjs'], { cwd, env: { PATH: pathWithServer() } })
       assert.match(stdout, / pass 1\n/)
     }),
