@@ -120,9 +120,9 @@ func TestPolicyTourCommands(t *testing.T) {
 	t.Parallel()
 	realredis.Tool(t, "curl")
 	page := harness.ReadText(t, "../../docs/start/policy.md")
-	commands := indentedCommands(page)
-	if len(commands) != 5 {
-		t.Fatalf("want five commands: %q", commands)
+	commands := harness.CodeBlocks(t, "start/policy.md", "From a policy to a 429", 5)
+	for i := range commands {
+		commands[i] = strings.TrimSpace(commands[i])
 	}
 	s := openTerminals(t)
 	s.serve(commands[0], s.store)
@@ -130,7 +130,7 @@ func TestPolicyTourCommands(t *testing.T) {
 	s.prints(commands[2], `429\n`)
 	s.prints("curl -sf "+regexp.MustCompile(`http://localhost\S*`).FindString(page), `(?i)<html`)
 	s.prints(commands[3], `^OK\n$`)
-	s.prints(commands[2], `^(200\n){30}$`)
+	s.prints(commands[2], `^ *30 200\n$`)
 	s.prints(commands[4], `^1\n$`)
 	s.prints(commands[2], `429\n`)
 }
