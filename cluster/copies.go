@@ -113,7 +113,7 @@ func describeCopy(r *Report) string {
 // Advice says what each node has, and ends with the command that goes on from the best copy. The option is
 // FORCE, or TAKEOVER if there is no majority.
 func (c Copies) Advice(option string) string {
-	const goOn = ". To go on from the best copy that runs, without what only the others have, run: "
+	const goOn = ". To continue from the running node with the newest data, and lose the changes that it lacks, run: "
 	switch best := c.best(); {
 	case best == nil:
 		return c.String()

@@ -97,7 +97,7 @@ func TestRecoveryPicksBestCopy(t *testing.T) {
 			c.crashAfter(stale)
 			stale.start()
 			complete.start()
-			c.expectNoMaster(stale, "has the keys of term")
+			c.expectNoMaster(stale, "has data up to term")
 			for _, line := range []string{"CLUSTER FAILOVER FORCE", "CLUSTER FAILOVER TAKEOVER", "INFO health"} {
 				stale.dial().expectPart(line, "run: redis-cli -h "+complete.name)
 			}

@@ -57,12 +57,12 @@ func (r Revision) InCluster() Revision {
 
 // Describe says in words what a copy has.
 func (r Revision) Describe() string {
-	text := fmt.Sprintf("the keys of term %d at offset %d", r.Term, r.Offset)
+	text := fmt.Sprintf("data up to term %d, offset %d", r.Term, r.Offset)
 	switch {
 	case r.Term == 0:
 		return "keys of unknown age"
 	case r.Alone > 0:
-		return text + " and of a run outside the cluster"
+		return text + ", and changes from a run outside the cluster"
 	}
 	return text
 }

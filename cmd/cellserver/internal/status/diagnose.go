@@ -161,7 +161,7 @@ func (g group) checkList() *problem {
 	text := fmt.Sprintf("The cluster has only %d of the %d nodes in cluster-nodes.", len(g), len(listed))
 	listed = slices.DeleteFunc(listed, func(address string) bool { return g.has(func(n *node) bool { return n.member.Address == address }) })
 	return &problem{Kind: "not_joined", Text: text, Page: "docs/operate/cluster.md#the-list-of-nodes",
-		Remedy: "Ask the missing node why, with --url for " + strings.Join(listed, " or ") + ". If it is gone for good, correct the list and restart a node."}
+		Remedy: "Start the missing node. If it is running, ask it why with --url for " + strings.Join(listed, " or ") + ". If it is gone for good, correct the list and restart a node."}
 }
 
 func (g group) checkPolicies() *problem {
