@@ -44,7 +44,7 @@ func (s *Session) explain(err error) error {
 	case strings.Contains(err.Error(), "unknown message type"): // rueidis has no value for it
 		return errors.New("this port does not speak Redis's protocol")
 	case !s.TLS && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
-		return errors.New("it closed the connection, as a TLS port does without rediss://")
+		return errors.New("it closed the connection, as a TLS port does without rediss://, or a load balancer when no node is ready")
 	}
 	return errors.New(term.Safe(err.Error()))
 }
