@@ -44,7 +44,7 @@ func TestVersionIsTheSame(t *testing.T) {
 		"compose.yaml":          "image: cellserver:" + version.Number + "\n",
 		"compose-cluster.yaml":  "image: cellserver:" + version.Number + "\n",
 		"compose-cellgate.yaml": "image: cellserver:" + version.Number + "\n",
-		"chart/values.yaml":     "by default cellserver:" + version.Number + ".",
+		"chart/values.yaml":     "The default, cellserver:" + version.Number + ",",
 		"chart/Chart.yaml":      "version: " + version.Number + "\nappVersion: " + version.Number + "\n",
 		"../CHANGELOG.md":       "\n## " + version.Number + "\n",
 	} {
