@@ -184,7 +184,7 @@ func (c *container) ready() *container {
 
 // dial connects and logs in.
 func (c *container) dial(port int) (*respclient.Conn, error) {
-	nc, err := net.DialTimeout("tcp", net.JoinHostPort(c.ip, strconv.Itoa(port)), patience)
+	nc, err := dialNearby(c.ip, port)
 	if err != nil {
 		return nil, err
 	}
