@@ -129,7 +129,8 @@ func offersOf(all []*Census, life Life) []*offer {
 // limits than one prefix does.
 //
 // A small group has too few keys in a segment to be worth a rebuild. So the next groups go with it while they are
-// few or nearly as large, until they make up a third of the class.
+// few or nearly as large, until they make up a third of the class. A group under half its size never does,
+// since that may be an unflooded limit which is next only because its name begins alike.
 func largest(offers []*offer, total int64) (chosen []*offer, lead int64) {
 	below, classBytes := map[uint64]int64{}, int64(0)
 	for _, o := range offers {
@@ -144,8 +145,9 @@ func largest(offers []*offer, total int64) (chosen []*offer, lead int64) {
 	})
 	bytes := offers[0].bytes
 	for n, o := range offers[1:] {
-		areFew, isNearlyAsLarge := bytes < total/offeredShare, o.bytes >= offers[0].bytes*7/8
-		if bytes > classBytes/3 || !(areFew || isNearlyAsLarge) {
+		areFew := bytes < total/offeredShare
+		isNearlyAsLarge, isFarSmaller := o.bytes >= offers[0].bytes*7/8, o.bytes < offers[0].bytes/2
+		if bytes > classBytes/3 || isFarSmaller || !(areFew || isNearlyAsLarge) {
 			return offers[:1+n], int64(1+n) * (offers[0].bytes - o.bytes)
 		}
 		bytes += o.bytes

@@ -93,6 +93,7 @@ func TestWhoLoses(t *testing.T) {
 		"IDs before a constant":         {{510, "user#:$:x", half}, {490, "b:#", hour}},
 		"IDs that look like prefixes":   {{550, "login:%:#", half}, {450, "b:#", hour}},
 		"such IDs beside a small limit": {{550, "login:%:#", half}, {20, "b:#", hour}, {430, "c:#", hour}},
+		"a small limit of that prefix":  {{100, "a:x:#", hour}, {20, "a:y:#", hour}, {90, "b:#", hour}, {90, "c:#", hour}, {90, "d:#", hour}, {610, "m:#", month}},
 		"a limit too small to be known": {{998, "api:$", half}, {2, "api:ban:#", hour}},
 		"the lower level":               {{100, "a:#", hour}, {900, "a:#", half}},
 		"room for new callers":          {{680, "a:#", half}, {80, "a:#", hour}, {240, "a:#", some}},
@@ -109,6 +110,25 @@ func TestWhoLoses(t *testing.T) {
 				t.Errorf("%s: crowd %d loses keys: %t, want %t", name, i, loses, i == 0)
 			}
 		}
+	}
+}
+
+// TestSmallLimitsLoseTogether: none of them has enough keys to be worth a rebuild, and a sample makes them look unequal.
+func TestSmallLimitsLoseTogether(t *testing.T) {
+	var crowds []crowd
+	for limit := range uint64(40) {
+		crowds = append(crowds, crowd{20, "#", Key{Group: Group{Limit: 1 + limit}, Level: Little}})
+	}
+	crowds[0].n = 35
+	census, losers := censusOf(crowds...), 0
+	choice := Choose(census, []*Census{census}, 0)
+	for _, c := range crowds {
+		if choice.Has(&c.Key, nil) {
+			losers++
+		}
+	}
+	if losers != 5 {
+		t.Errorf("%d limits lose keys, want the 5 that make up an eighth of the memory", losers)
 	}
 }
 
