@@ -15,10 +15,14 @@ import (
 
 // Callers use every feature at once while the cluster stalls, loses connections and moves its
 // masters, and the Limiter is closed under them. No call takes longer than a timeout for each slot
-// and one for its refunds, counted anew if its connection is closed. None that must fail closed is
-// allowed without the store's tokens.
+// and one for its refunds, counted anew if its connection is closed or a new master is found. None
+// that must fail closed is allowed without the store's tokens.
 func TestCallsAmidFaults(t *testing.T) {
-	const timeout = 5 * time.Millisecond
+	const (
+		timeout = 5 * time.Millisecond
+		// A queued call gets this much more if a sender becomes free in the instant of its deadline.
+		recheck = 2 * time.Millisecond
+	)
 	rules := []Limit{
 		{Name: "lease", Count: 4000, Period: time.Second, Lease: true, OnFailure: FailClosed},
 		{Name: "split", Count: 900, Period: time.Second, Split: 3, Lease: true},
@@ -29,9 +33,16 @@ func TestCallsAmidFaults(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFakeStore("a:1", "b:1")
 			f.latency = 200 * time.Microsecond
+			var countedFrom atomic.Int64
+			isKnown := map[string]bool{}
+			f.dialed = func(addr string) {
+				if !isKnown[addr] {
+					isKnown[addr] = true
+					countedFrom.Store(time.Now().UnixNano())
+				}
+			}
 			l, _ := f.limiter(t, Config{Timeout: timeout, MaxPending: 100})
 			var callers sync.WaitGroup
-			var lastCut atomic.Int64
 			for caller := range uint64(12) {
 				callers.Go(func() {
 					random := rand.New(rand.NewPCG(seed, caller))
@@ -43,7 +54,7 @@ func TestCallsAmidFaults(t *testing.T) {
 						ctx, cancel := context.WithTimeout(t.Context(), time.Duration(random.IntN(30_000))*time.Microsecond)
 						start := time.Now()
 						d = l.Allow(ctx, limits...)
-						if min(time.Since(start), time.Since(time.Unix(0, lastCut.Load()))) > time.Duration(2*len(limits)-1)*timeout {
+						if min(time.Since(start), time.Since(time.Unix(0, countedFrom.Load()))) > time.Duration(2*len(limits)-1)*timeout+recheck {
 							t.Errorf("seed %d: %s took %v", seed, summary(d), time.Since(start))
 						}
 						for _, s := range d.Limits {
@@ -62,17 +73,17 @@ func TestCallsAmidFaults(t *testing.T) {
 				})
 			}
 			random := rand.New(rand.NewPCG(seed, 99))
-			for range 30 {
+			for round := range 30 {
 				time.Sleep(time.Duration(random.IntN(200)) * time.Millisecond)
 				f.resume()
 				switch master := random.IntN(2); random.IntN(5) {
 				case 0:
 					f.stop(f.masters[master])
 				case 1:
-					lastCut.Store(time.Now().UnixNano())
+					countedFrom.Store(time.Now().UnixNano())
 					f.set(f.cutConnections)
 				case 2:
-					f.set(func() { f.masters[master] = fmt.Sprint("n", random.IntN(1000), ":1") })
+					f.set(func() { f.masters[master] = fmt.Sprint("n", round, ":1") })
 				}
 			}
 			l.Close()

@@ -36,7 +36,8 @@ type Config struct {
 	//
 	// The time that this process takes to send a command and to read its reply does not count, up to
 	// a second. So a process that is short of CPU keeps using the store. If the store closes a
-	// connection, calls may wait for the longest of the timeouts, counted from then.
+	// connection, or a cluster has a new master, calls may wait for the longest of the timeouts, counted
+	// from then.
 	Timeout time.Duration
 
 	// PolicyTimeout extends Timeout for a call with a Policy, a reservation and a charge with an ID. A

@@ -39,6 +39,7 @@ type fakeStore struct {
 	latency   time.Duration
 	intercept func(addr string, args []string) (reply string) // "" to execute the command
 	commands  []string                                        // those with keys that were received
+	dialed    func(addr string)                               // if set, it is told of each connection
 	dials     int
 	conns     []net.Conn
 }
@@ -148,6 +149,9 @@ func (f *fakeStore) dial(addr string) (net.Conn, error) {
 	}
 	client, server := net.Pipe()
 	f.dials++
+	if f.dialed != nil {
+		f.dialed(addr)
+	}
 	f.conns = append(f.conns, server)
 	type command struct {
 		args []string
