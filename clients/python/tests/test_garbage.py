@@ -4,6 +4,7 @@ import gc
 import subprocess
 import sys
 import threading
+from contextlib import closing
 
 import pytest
 from network import Network
@@ -48,7 +49,18 @@ def reserve(limiter, caller="a"):
     return reservation
 
 
-def test_while_closing(limiter, server, collect_at_starts):
+@pytest.fixture
+def late_replies(monkeypatch):
+    """Have closing leave its settlements to a thread, as it does unless their replies are there."""
+
+    def leave(steps):
+        with closing(steps):
+            next(steps, None)
+
+    monkeypatch.setattr("cellserver._reservation.run_without_waiting", leave)
+
+
+def test_while_closing(limiter, server, collect_at_starts, late_replies):
     held = reserve(limiter)
     leave_to_the_collector(reserve(limiter))
     collect_at_starts()
@@ -56,7 +68,7 @@ def test_while_closing(limiter, server, collect_at_starts):
     eventually(lambda: server.used("a", "tokens") == 2 * held.cost)
 
 
-def test_while_closing_the_same_reservation(limiter, server, collect_at_starts):
+def test_while_closing_the_same_reservation(limiter, server, collect_at_starts, late_replies):
     def stream():
         with reserve(limiter):
             yield
