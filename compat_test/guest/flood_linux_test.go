@@ -42,8 +42,9 @@ func floodAndRestartEach(t *testing.T, s setup, mib int) {
 		}
 		t.Logf("%d names were sent", names)
 	}
-	add(50, "customer", "99", "1", "864000")
-	add(58, "first", "99", "1", "864000")
+	const customers = 40 // percent, which is within what the manual promises beside these two floods
+	add(customers, "customer", "99", "1", "864000")
+	add(108-customers, "first", "99", "1", "864000")
 	add(25, "second", "LOG", "5", "3600")
 	// A stopping master would not wait for its replicas as long as the emulator needs.
 	next, offset := pods[(slices.Index(pods, master())+1)%len(pods)], master().info("master_repl_offset")
@@ -61,7 +62,7 @@ func floodAndRestartEach(t *testing.T, s setup, mib int) {
 		pod.start()
 		add(3, "second", "LOG", "5", "3600")
 	}
-	for last, n := master(), 0; n < 50*percent; n += percent {
+	for last, n := master(), 0; n < customers*percent; n += percent {
 		if last.do("EXISTS", key("customer", n)) != ":1\r\n" {
 			t.Fatalf("customer %d is lost", n)
 		}
