@@ -227,6 +227,9 @@ func (l *faultLedger) observeReplica(n *testNode) {
 	}
 	c.isFollowing = true
 	has := s.stream.History()
+	if has.ID == l.last().stream.ID {
+		c.server = s // it has copied the master's keys, even if no answer has reached it since
+	}
 	for _, a := range slices.Backward(l.answers) {
 		if has.ID != a.stream.ID || has.Offset < a.stream.Offset {
 			continue
