@@ -70,16 +70,18 @@ type sharesRun struct {
 	cohorts []*cohort
 	story   []string
 	tested  map[string]int // how often each guarantee has protected keys while others were evicted
+
+	hasLostCaller *bool // A small limit rarely loses a caller who keeps calling, so all seeds together may lose one.
 }
 
 func TestEvictionKeepsItsGuarantees(t *testing.T) {
 	parallel(t)
-	tested := map[string]int{}
+	tested, hasLostCaller := map[string]int{}, false
 	for seed := range testenv.Sizes[uint64](2, 10, 100) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			r := &sharesRun{
 				floodRun: startFloodRun(t, floodConfig(t, 1+int(seed%2)*3)), random: rand.New(rand.NewPCG(seed, 0)),
-				now: manualTime, room: floodRoom, tested: tested,
+				now: manualTime, room: floodRoom, tested: tested, hasLostCaller: &hasLostCaller,
 			}
 			for range testenv.Sizes(16, 30, 30) {
 				r.step()
@@ -159,9 +161,19 @@ func (r *sharesRun) grow() {
 		}
 	}
 	if hasLimitOf100 && allowed != 50 {
-		r.fail("%d calls of %s were allowed, want 50", allowed, newcomer)
+		hasLostItsKeyOnce := allowed > 50 && allowed <= 100
+		if !hasLostItsKeyOnce || !r.isSmall(sharedLimits[cohorts[0].limit]) || *r.hasLostCaller {
+			r.fail("%d calls of %s were allowed, want 50", allowed, newcomer)
+		}
+		*r.hasLostCaller = true
 	}
 	r.cohorts = append(r.cohorts, cohorts...)
+}
+
+// isSmall reports whether a limit has so few keys that the manual does not protect all callers who keep calling.
+func (r *sharesRun) isSmall(limit sharedLimit) bool {
+	count := func(pattern string) int { return len(strings.Fields(r.c.run("KEYS " + pattern))) }
+	return count(strings.ReplaceAll(limit.key, "#", "*")) < count("*")/16
 }
 
 func (c *cohort) call() string {
