@@ -21,7 +21,9 @@ func address(s *Server) string { return net.JoinHostPort("127.0.0.1", strconv.It
 func digest(s *Server) (digest uint64) {
 	s.shards.ExclusivelyAll(waitForShard, func() {
 		for _, i := range s.shards.All() {
-			digest ^= s.shards.At(i).Engine().Digest()
+			e := s.shards.At(i).Engine()
+			e.Advance(s.clock.Now()) // an idle shard would count the keys that have died since its last call
+			digest ^= e.Digest()
 		}
 	})
 	return digest
@@ -84,7 +86,12 @@ func keepCalling(t *testing.T, s *Server, connections int) (stop func()) {
 		})
 	}
 	var once sync.Once
-	stop = func() { once.Do(func() { close(done) }); callers.Wait() }
+	stop = func() {
+		once.Do(func() { close(done) })
+		callers.Wait()
+		// The keys that die at once live for up to 2 ms. None may die between the digests of two servers.
+		time.Sleep(3 * time.Millisecond)
+	}
 	t.Cleanup(stop)
 	return stop
 }
