@@ -5,7 +5,7 @@
 #
 # Any Redis client in this file's network can use cellserver:6380. That name leads to all nodes that run.
 x-node: &node
-  image: cellserver:1.0.0
+  image: cellserver:1.1.0
   environment: {REDISCLI_AUTH: "${PASSWORD:?the nodes need a password}"}
   # The password goes into a file in memory, since ps would show an option. Compose cannot make a
   # secret of a variable for a read-only container.

@@ -7,7 +7,7 @@
 services:
   cellserver:
     build: ..
-    image: cellserver:1.0.0
+    image: cellserver:1.1.0
     pull_policy: build # otherwise Compose first looks for this name on Docker Hub, where it is not ours
     environment: {REDISCLI_AUTH: "${PASSWORD:?the server needs a password}"}
     # The password goes into a file in memory, since ps would show an option. Compose cannot make a

@@ -11,7 +11,7 @@ import (
 )
 
 // Last is the commit of the last release.
-const Last = "cf119655"
+const Last = "61873ffc"
 
 // Source returns a folder with the files of a commit. All tests of a package share it.
 func Source(t testing.TB, commit string) string {

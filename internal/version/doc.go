@@ -4,4 +4,4 @@
 package version
 
 // Number is the version of both programs. It is raised right after each release.
-const Number = "1.0.0"
+const Number = "1.1.0"

@@ -148,6 +148,7 @@ var clientReleases = []struct {
 	{"0.7.0", "5b619c79", slices.Concat(callsSinceReservations, callsSinceTickets), []clientCall{{"check off 1 api", "over"}}},
 	{"0.8.0", "4c0dd91f", slices.Concat(callsSinceReservations, callsSinceTickets), []clientCall{{"check off 1 api", "over"}}},
 	{"0.9.0", "cf119655", slices.Concat(callsSinceReservations, callsSinceTickets), []clientCall{{"check off 1 api", "over"}}},
+	{"1.0.0", "61873ffc", slices.Concat(callsSinceReservations, callsSinceTickets), []clientCall{{"check off 1 api", "over"}}},
 }
 
 // TestClientsOfOldRelease runs the libraries of each release against this server, and then without it.
