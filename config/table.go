@@ -199,7 +199,8 @@ var working = []directive{
 	{name: "supervised", kind: choice{"upstart", "systemd", "auto", "no"}, value: "no", when: atStart, field: func(c *Config) any { return &c.Supervised }},
 	{name: "availability-zone", kind: oneLine, field: func(c *Config) any { return &c.AvailabilityZone }},
 	{name: "shutdown-on-sigint", kind: shutdownFlags, value: "default", field: func(c *Config) any { return &c.ShutdownOnSIGINT }},
-	{name: "shutdown-on-sigterm", kind: shutdownFlags, value: "default", field: func(c *Config) any { return &c.ShutdownOnSIGTERM }},
+	{name: "shutdown-on-sigterm", kind: shutdownFlags, value: "safe", field: func(c *Config) any { return &c.ShutdownOnSIGTERM },
+		givenMatters: true},
 
 	{name: "limits-only", kind: boolean{}, value: "no", when: atStart, help: "refuse plain strings and counters, and keep only limits",
 		field: func(c *Config) any { return &c.LimitsOnly }},

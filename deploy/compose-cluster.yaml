@@ -21,7 +21,7 @@ x-node: &node
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  stop_grace_period: 60s
+  stop_grace_period: 120s # a node that the others need first waits for up to 60s
   restart: unless-stopped
 services:
   node1:

@@ -120,7 +120,10 @@ func (d driver) perform(action lifecycle.Action) error {
 		s.standalone.relay.Wake()
 
 	case lifecycle.AwaitPeers:
-		go func() { s.notify(lifecycle.PeersAwaited{Signal: a.Signal, MayStop: s.listed.AwaitOthers(s.stopped)}) }()
+		go func() {
+			mayStop := s.listed.AwaitOthers(s.stopped, safeWaitLimit(s.config(), a.Signal))
+			s.notify(lifecycle.PeersAwaited{Signal: a.Signal, MayStop: mayStop})
+		}()
 	case lifecycle.ScheduleShutdown:
 		s.scheduleShutdown(a.Signal)
 	case lifecycle.Save:

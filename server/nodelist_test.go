@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -16,7 +17,7 @@ func listedConfigs(t *testing.T, nodes, masters int) (configs []func(*Config)) {
 		list = append(list, testenv.Address(port))
 		configs = append(configs, func(c *Config) {
 			c.Port, c.Dir, c.Shards, c.ClusterEnabled, c.ClusterNodeTimeoutMillis = port, dir, 1, true, 20_000
-			c.ClusterNodes, c.ClusterMasters, c.ShutdownOnSIGTERM = strings.Join(list, " "), masters, "safe"
+			c.ClusterNodes, c.ClusterMasters = strings.Join(list, " "), masters
 		})
 	}
 	return configs
@@ -144,6 +145,51 @@ func TestSafeShutdownWaitsForNodeThatIsDown(t *testing.T) {
 			t.Errorf("it stops while the other is %s", state)
 		}
 	})
+}
+
+// TestWaitOfSecondNode stops three nodes one after the other. Only the second has anything to wait for.
+func TestWaitOfSecondNode(t *testing.T) {
+	parallel(t)
+	for _, row := range []struct {
+		name, lines  string
+		wait         time.Duration // in which the cluster must go on serving
+		needsCtrlC   bool
+		stopsAMaster bool
+	}{
+		{name: "no setting", wait: 58 * time.Second},
+		{name: "no setting, the master", wait: 58 * time.Second, stopsAMaster: true},
+		{name: "safe", lines: "shutdown-on-sigterm safe", wait: 80 * time.Second, needsCtrlC: true},
+		{name: "default", lines: "shutdown-on-sigterm default"},
+	} {
+		configure := func(c *Config) { readLines(t, c, row.lines) }
+		onTestCluster(t, row.name, 3, configure, func(t *testing.T, c *testCluster) {
+			first, second, last := c.nodes[2], c.nodes[1], c.nodes[0]
+			if row.stopsAMaster {
+				second, last = last, second
+			}
+			expectCall(c.nodes[0].dial(), 1)
+			c.stop(first)
+			second.terminate()
+			time.Sleep(row.wait)
+			calls := 1
+			if row.wait > 0 {
+				calls++
+				expectCall(last.dial(), calls)
+				if second.hasExited() {
+					t.Fatalf("the second node has not waited for %v", row.wait)
+				}
+			}
+			if row.needsCtrlC {
+				second.server().EndFor("SIGINT")
+			}
+			c.within(10*time.Second, "the second node exits", second.hasExited)
+			c.stop(last)
+			for _, n := range c.nodes {
+				n.start()
+			}
+			expectCall(c.awaitMaster(3*testTimeout, nil).dial(), calls+1)
+		})
+	}
 }
 
 // Each node has put itself first, and would found a cluster of its own.

@@ -2,9 +2,11 @@ package server
 
 import (
 	"strings"
+	"time"
 
 	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/server/internal/argv"
+	"github.com/cellserver/cellserver/server/internal/nodelist"
 )
 
 // shutdownOptions are the words of SHUTDOWN. NOW means without waiting for replicas. Only a signal
@@ -55,4 +57,18 @@ func optionsOfSignal(c *Config, signal string) (o shutdownOptions) {
 		}
 	}
 	return o
+}
+
+// defaultSafeWait is long enough for another node's restart, and leaves time to save before systemd's
+// default timeout of 90 seconds.
+const defaultSafeWait = 60 * time.Second
+
+// safeWaitLimit returns how long a safe signal waits for the other nodes. The default has a limit, because
+// whoever stops a whole cluster node by node waits for this node to exit. An operator who has asked for
+// safe has a supervisor that sets the limit.
+func safeWaitLimit(c *Config, signal string) time.Duration {
+	if signal == "SIGTERM" && !c.Given("shutdown-on-sigterm") {
+		return defaultSafeWait
+	}
+	return nodelist.NoLimit
 }

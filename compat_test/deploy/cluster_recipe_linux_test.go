@@ -21,11 +21,11 @@ func TestShippedClusters(t *testing.T) {
 	t.Parallel()
 	steps := append(harness.CodeBlocks(t, "operate/high-availability.md", "Three nodes at one address", 2)[:1],
 		harness.CodeBlocks(t, "operate/cluster.md", "Creating a cluster", 2)...)
-	recipe := strings.Fields(strings.NewReplacer("\\\n", "", `"$PASSWORD"`, firstPassword, `"$DIR"`, os.TempDir()).Replace(steps[0]))
-	compose := composeServer(t, "compose-cluster.yaml").Entrypoint
-	compose = compose[slices.Index(compose, "/cellserver"):] // TestComposeHidesThePassword runs the shell before it
 	passwords := t.TempDir()
 	harness.WriteText(t, filepath.Join(passwords, "default"), firstPassword)
+	recipe := strings.Fields(strings.NewReplacer("\\\n", "", `"$PASSWORDS"`, passwords, `"$DIR"`, os.TempDir()).Replace(steps[0]))
+	compose := composeServer(t, "compose-cluster.yaml").Entrypoint
+	compose = compose[slices.Index(compose, "/cellserver"):] // TestComposeHidesThePassword runs the shell before it
 	repository, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)

@@ -20,7 +20,9 @@ func TestRecipeOneAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := newFleet(t)
-	pairs := []string{"\\\n", "", `"$PASSWORD"`, firstPassword, "deploy/durable.conf", durable}
+	passwords := t.TempDir()
+	harness.WriteText(t, filepath.Join(passwords, "default"), firstPassword)
+	pairs := []string{"\\\n", "", `"$PASSWORDS"`, passwords, "deploy/durable.conf", durable}
 	var nodes []*managedNode
 	for i := range 3 {
 		nodes = append(nodes, &managedNode{fleet: f, port: testenv.FreePort(t)})

@@ -3,6 +3,8 @@ package nodelist
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math"
 	"slices"
 	"syscall"
 	"time"
@@ -15,6 +17,9 @@ const maxTimeDown = 30 * time.Second
 // handOverEvery is how often a master that waits tries to hand over. Each attempt makes calls wait.
 const handOverEvery = 30 * time.Second
 
+// NoLimit makes AwaitOthers wait for as long as the cluster needs the node.
+const NoLimit time.Duration = math.MaxInt64
+
 // A departure is one node's wait for its shutdown.
 type departure struct {
 	*List
@@ -23,21 +28,27 @@ type departure struct {
 	handOverDue time.Time
 }
 
-// AwaitOthers waits until the cluster has a majority and a copy of the keys without this node. A master
-// that has to wait hands over first, since it may be killed meanwhile. AwaitOthers reports false if stop
-// is closed first, or if an earlier call's shutdown is still under way.
+// AwaitOthers waits until the cluster has a majority and a copy of the keys without this node, or until
+// limit has passed. A master that has to wait hands over first, since it may be killed meanwhile.
+// AwaitOthers reports false if stop is closed first, or if an earlier call's shutdown is still under way.
 //
 // Kubernetes restarts the pods of a StatefulSet one by one, but unless it also starts them one by
 // one, which a cluster cannot after a full stop, it does not mind that another pod is down.
-func (l *List) AwaitOthers(stop <-chan struct{}) bool {
+func (l *List) AwaitOthers(stop <-chan struct{}, limit time.Duration) bool {
 	if s := l.state(); s != up && s != down || l.obstacle.Load() != nil {
 		return true // it serves nobody
 	}
 	if !l.shutdown.CompareAndSwap(nil, new(waiting)) {
 		return false
 	}
-	lastUp, d := time.Now(), &departure{List: l, lastStates: map[int]state{}}
+	begun := time.Now()
+	lastUp, d := begun, &departure{List: l, lastStates: map[int]state{}}
 	return l.repeat(stop, "shut down", func(ctx context.Context) error {
+		if time.Since(begun) >= limit {
+			l.Log.Warning("Shutting down after a wait of %v, although the cluster still needs this node. Calls may fail until a node is back.", limit)
+			l.shutdown.Store(new(leaving))
+			return nil
+		}
 		if l.state() == up {
 			lastUp = time.Now()
 		} else if time.Since(lastUp) >= maxTimeDown {
@@ -46,7 +57,7 @@ func (l *List) AwaitOthers(stop <-chan struct{}) bool {
 		}
 		if err := d.askToLeave(ctx); err != nil {
 			d.handOver(ctx)
-			return err
+			return fmt.Errorf("%w. To stop it now, send it SHUTDOWN", err)
 		}
 		// Another node may have begun to leave since it answered. Each says so before it asks again, so
 		// at least one of the two learns of the other.

@@ -94,7 +94,7 @@ func TestTwoNodesDoNotLeaveTogether(t *testing.T) {
 		IsLoading:   func() bool { return false },
 		IsInService: func() bool { return true },
 	}}
-	if l.AwaitOthers(stop) {
+	if l.AwaitOthers(stop, NoLimit) {
 		t.Error("both leave")
 	}
 }
