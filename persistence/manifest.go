@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 
+	"github.com/cellserver/cellserver/internal/bounded"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/resp"
 )
@@ -187,7 +187,10 @@ func readManifest(fsys vfs.FS, path string) (manifest, error) {
 		return manifest{}, err
 	}
 	defer file.Close()
-	content, err := io.ReadAll(io.LimitReader(file, manifestBytes))
+	content, err := bounded.ReadAll(file, manifestBytes)
+	if bounded.IsTooLarge(err) {
+		return manifest{}, fmt.Errorf("%s: %w: not a manifest of an append only file: %w", path, ErrDamage, err)
+	}
 	if err != nil {
 		return manifest{}, err
 	}

@@ -72,6 +72,21 @@ func TestManifestWithNULIsDamage(t *testing.T) {
 	}
 }
 
+// TestManifestAtItsBound: the start of a larger file must not pass for the whole manifest.
+func TestManifestAtItsBound(t *testing.T) {
+	const files = "file a.1.base.rdb seq 1 type b\n"
+	largest := files + "#" + strings.Repeat(" ", manifestBytes-len(files)-2) + "\n"
+	at := logOf(t, "")
+	putFile(t, at.FS, "appendonlydir", at.manifestPath(), largest)
+	if _, err := readManifest(at.FS, at.manifestPath()); err != nil {
+		t.Errorf("at the bound: %v", err)
+	}
+	putFile(t, at.FS, "appendonlydir", at.manifestPath(), largest+"#")
+	if _, err := readManifest(at.FS, at.manifestPath()); !errors.Is(err, ErrDamage) || !strings.Contains(err.Error(), "maximum of 4 MiB") {
+		t.Errorf("past the bound: %v", err)
+	}
+}
+
 // TestManifestGrammarIsRedis has redis-check-aof read the same.
 func TestManifestGrammarIsRedis(t *testing.T) {
 	realredis.NeedReference(t)

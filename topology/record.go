@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/bounded"
 	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
@@ -41,6 +41,10 @@ func (r *record) isReplica() bool {
 	return n != nil && !n.IsMaster()
 }
 
+// maxRecordBytes is the largest file that is read. A map in which every slot is a range of its own, and is
+// moving, takes a few megabytes.
+const maxRecordBytes = 64 << 20
+
 // load reads the file; nil if there is none.
 func load(disk vfs.FS, path string) (*record, error) {
 	file, err := disk.Open(path)
@@ -51,9 +55,9 @@ func load(disk vfs.FS, path string) (*record, error) {
 		return nil, err
 	}
 	defer file.Close()
-	content, err := io.ReadAll(file)
+	content, err := bounded.ReadAll(file, maxRecordBytes)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("cannot read %s: %w", path, err)
 	}
 	if bytes.Contains(content, []byte("vars currentEpoch ")) && !json.Valid(content) {
 		return nil, fmt.Errorf("%s is not a map that cellserver has written, but Redis's or Valkey's: move it away, "+

@@ -56,7 +56,7 @@ var cellserver = house{
 
 		"cmd/cellserver/internal/accesslog":  {row: 10, only: ofCommands},
 		"cmd/cellserver/internal/container":  {row: 4, only: []string{"config"}},
-		"cmd/cellserver/internal/rediscli":   {row: 4, only: []string{"resp", "internal/quoted"}},
+		"cmd/cellserver/internal/rediscli":   {row: 4, only: []string{"resp", "internal/bounded", "internal/quoted"}},
 		"cmd/cellserver/internal/redischeck": {row: 4, only: []string{"acl", "command", "config", "keyspace", "internal/storeconn", "cmd/cellserver/internal/term"}},
 
 		"server": {row: 9, only: ofServer},

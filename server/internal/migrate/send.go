@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/bounded"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/peer"
@@ -113,9 +114,9 @@ func (t *targetConn) send(m *Migration, commands []byte, moving []*movingKey) (r
 		return 0, errMigrateWrite, broken
 	}
 	for i, each := range moving {
-		reply, broken := t.in.ReadString('\n')
+		reply, broken := bounded.ReadReplyLine(t.in)
 		if broken == nil && each.needsAsking(m) {
-			reply, broken = t.in.ReadString('\n')
+			reply, broken = bounded.ReadReplyLine(t.in)
 		}
 		if broken != nil {
 			return i, errMigrateRead, broken

@@ -6,10 +6,10 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"os"
 	"sync"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/bounded"
 )
 
 // This file keeps nodes in touch while their certificates are being replaced.
@@ -35,7 +35,7 @@ func outgoingTLS(o config.TLSOptions) (*tls.Config, error) {
 // authorities, would otherwise load without its last entries.
 func CheckWhole(o config.TLSOptions) error {
 	for _, path := range filesOf(o) {
-		content, _ := os.ReadFile(path) // loading reports that
+		content, _ := bounded.ReadPEM(path) // loading reports that
 		if bytes.Count(content, []byte("-----")) < 4*bytes.Count(content, []byte("-----BEGIN")) {
 			return fmt.Errorf("%s is cut short", path)
 		}

@@ -2,11 +2,11 @@ package peer
 
 import (
 	"crypto/sha256"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/bounded"
 )
 
 // WatchCertificates looks at the files of the tls- directives every tls-auto-reload-interval, until
@@ -42,7 +42,7 @@ func filesOf(o config.TLSOptions) (paths []string) {
 func digestOfFiles(o config.TLSOptions) string {
 	digest := sha256.New()
 	for _, path := range filesOf(o) {
-		content, _ := os.ReadFile(path) // the reload reports any fault
+		content, _ := bounded.ReadPEM(path) // the reload reports any fault
 		digest.Write(content)
 	}
 	return string(digest.Sum(nil))

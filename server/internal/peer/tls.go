@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/bounded"
 	"github.com/cellserver/cellserver/server/internal/logging"
 )
 
@@ -45,7 +46,7 @@ func LoadTLS(o *config.TLSOptions) (*tls.Config, error) {
 	if o.KeyFile == "" {
 		return nil, errors.New("no tls-key-file configured")
 	}
-	certificate, err := tls.LoadX509KeyPair(o.CertFile, o.KeyFile)
+	certificate, err := bounded.LoadKeyPair(o.CertFile, o.KeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("tls-cert-file or tls-key-file: %w", err)
 	}
@@ -60,11 +61,11 @@ func hasClientCertificate(o *config.TLSOptions) bool {
 
 // loadClientCertificate reads tls-client-cert-file and its key.
 func loadClientCertificate(o *config.TLSOptions) (tls.Certificate, error) {
-	certificate, err := tls.LoadX509KeyPair(o.ClientCertFile, o.ClientKeyFile)
+	certificate, err := bounded.LoadKeyPair(o.ClientCertFile, o.ClientKeyFile)
 	if err == nil {
 		return certificate, nil
 	}
-	if key, _ := os.ReadFile(o.ClientKeyFile); strings.Contains(string(key), "ENCRYPTED") { // in both of PEM's forms
+	if key, _ := bounded.ReadPEM(o.ClientKeyFile); strings.Contains(string(key), "ENCRYPTED") { // in both of PEM's forms
 		err = errors.New("cellserver does not read encrypted keys; openssl pkey removes the password")
 	}
 	return certificate, fmt.Errorf("tls-client-cert-file or tls-client-key-file: %w", err)
@@ -160,7 +161,10 @@ func tlsClientAuth(o *config.TLSOptions, config *tls.Config) error {
 	}
 	config.ClientCAs = x509.NewCertPool()
 	for _, file := range files {
-		pem, err := os.ReadFile(file)
+		pem, err := bounded.ReadPEM(file)
+		if bounded.IsTooLarge(err) && file != o.CACertFile {
+			continue // the folder may have other files than certificates
+		}
 		if err != nil {
 			return fmt.Errorf("tls-ca-cert-file or tls-ca-cert-dir: %w", err)
 		}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/bounded"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/server/internal/network"
 	"github.com/cellserver/cellserver/server/internal/unittest"
@@ -37,7 +38,7 @@ func writeCertificate(t *testing.T, c *config.Config, name string) {
 }
 
 // tlsConfig returns a configuration that presents and trusts server.pem. dir also has client.pem,
-// encrypted.pem, and the folder nested, which has only a folder.
+// encrypted.pem, the file large, and the folder nested, which has only a folder.
 func tlsConfig(t *testing.T, lines string) *config.Config {
 	t.Helper()
 	c := unittest.Config(t, "tls-cert-file server.pem", "tls-key-file server.pem", "tls-ca-cert-file server.pem", lines)
@@ -45,6 +46,9 @@ func tlsConfig(t *testing.T, lines string) *config.Config {
 	writeCertificate(t, c, "client")
 	encrypted := pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY"})
 	if err := errors.Join(os.WriteFile(c.Path("encrypted.pem"), encrypted, 0o600), os.MkdirAll(c.Path("nested/folder"), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(os.WriteFile(c.Path("large"), nil, 0o600), os.Truncate(c.Path("large"), bounded.MaxPEMBytes+1)); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -77,6 +81,8 @@ func TestLoadTLS(t *testing.T) {
 		"tls-ca-cert-file ''":            "either tls-ca-cert-file or tls-ca-cert-dir must be specified",
 		"tls-ca-cert-file missing":       "tls-ca-cert-file or tls-ca-cert-dir: ",
 		"tls-ca-cert-file encrypted.pem": "tls-ca-cert-file: no certificate in",
+		"tls-ca-cert-file large":         "large: larger than the maximum of 8 MiB",
+		"tls-key-file large":             "large: larger than the maximum of 8 MiB",
 		"tls-ciphers RC4-SHA":            "tls-ciphers: RC4-SHA is not supported",
 		"tls-protocols TLSv1.1":          "tls-protocols: TLSv1.1 is not TLSv1.2 or TLSv1.3",
 	} {

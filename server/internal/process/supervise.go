@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/bounded"
 	"github.com/cellserver/cellserver/server/internal/logging"
 )
 
@@ -79,7 +80,8 @@ func RemovePIDFile(c *config.Config) {
 	if path == "" {
 		return
 	}
-	if content, err := os.ReadFile(path); err == nil && string(content) == fmt.Sprintln(os.Getpid()) {
+	own := fmt.Sprintln(os.Getpid())
+	if content, err := bounded.ReadFile(path, len(own)); err == nil && string(content) == own {
 		_ = os.Remove(path) // a stale file does no harm
 	}
 }

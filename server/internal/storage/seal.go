@@ -3,17 +3,20 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"strings"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/bounded"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
 // This file keeps a replica's proof that it is complete, which package server calls a seal, across a
 // restart. The seal's file has it in the first line, and then the names and sizes of the files that it is
 // true of. So it is void if somebody has removed or replaced those.
+
+// maxSealBytes is the largest file of a seal. It has room for all files that an AOF's manifest can name.
+const maxSealBytes = 8 << 20
 
 func sealPath(c *config.Config) string { return c.Path(c.ClusterConfigFile) + ".seal" }
 
@@ -40,7 +43,7 @@ func (s *Store) LoadSeal() string {
 		return ""
 	}
 	defer file.Close()
-	content, _ := io.ReadAll(file)
+	content, _ := bounded.ReadAll(file, maxSealBytes) // an unreadable seal proves nothing
 	if seal, files, _ := strings.Cut(string(content), "\n"); files == s.listFiles(c) {
 		return seal
 	}

@@ -11,10 +11,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
-)
 
-// maxPEMBytes is many times the size of a system's bundle of authorities.
-const maxPEMBytes = 8 << 20
+	"github.com/cellserver/cellserver/internal/bounded"
+)
 
 // A rotating is a value made from files that may be replaced while cellgate runs. They are read for
 // each handshake, which costs little beside the handshake, and parsed only if they have changed.
@@ -69,10 +68,10 @@ func readPEM(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !info.Mode().IsRegular() || info.Size() > maxPEMBytes {
-		return nil, fmt.Errorf("%s is not a regular file of at most %d MiB", path, maxPEMBytes>>20)
+	if !info.Mode().IsRegular() || info.Size() > bounded.MaxPEMBytes {
+		return nil, fmt.Errorf("%s is not a regular file of at most %d MiB", path, bounded.MaxPEMBytes>>20)
 	}
-	return os.ReadFile(path)
+	return bounded.ReadPEM(path)
 }
 
 func (in *input) keyPair(cert, key value) *rotating[*tls.Certificate] {

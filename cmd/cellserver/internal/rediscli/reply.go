@@ -6,6 +6,8 @@ import (
 	"io"
 	"strconv"
 	"strings"
+
+	"github.com/cellserver/cellserver/internal/bounded"
 )
 
 // The kinds of replies, by their first byte.
@@ -29,7 +31,7 @@ type reply struct {
 
 // readReply reads a RESP2 reply that is inside depth arrays. It allocates only for what arrives.
 func readReply(in *bufio.Reader, depth int) (reply, error) {
-	line, err := in.ReadString('\n')
+	line, err := bounded.ReadReplyLine(in)
 	if err != nil {
 		return reply{}, err
 	}

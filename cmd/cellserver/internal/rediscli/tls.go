@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/cellserver/cellserver/internal/bounded"
 )
 
 type tlsOptions struct {
@@ -43,7 +45,7 @@ func (o *tlsOptions) config() (*tls.Config, error) {
 		}
 	}
 	if o.certFile+o.keyFile != "" {
-		certificate, err := tls.LoadX509KeyPair(o.certFile, o.keyFile)
+		certificate, err := bounded.LoadKeyPair(o.certFile, o.keyFile)
 		if err != nil {
 			return nil, fmt.Errorf("--cert and --key: %w", err)
 		}
@@ -59,7 +61,7 @@ func (o *tlsOptions) authorities() (*x509.CertPool, error) {
 	}
 	roots := x509.NewCertPool()
 	if o.caFile != "" {
-		content, err := os.ReadFile(o.caFile)
+		content, err := bounded.ReadPEM(o.caFile)
 		if err != nil {
 			return nil, fmt.Errorf("--cacert: %w", err)
 		}
@@ -73,7 +75,7 @@ func (o *tlsOptions) authorities() (*x509.CertPool, error) {
 			return nil, fmt.Errorf("--cacertdir: %w", err)
 		}
 		for _, entry := range entries {
-			content, _ := os.ReadFile(filepath.Join(o.caDir, entry.Name())) // it may be a folder or a private key
+			content, _ := bounded.ReadPEM(filepath.Join(o.caDir, entry.Name())) // it may be a folder or a private key
 			roots.AppendCertsFromPEM(content)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
+	"github.com/cellserver/cellserver/internal/bounded"
 	"github.com/cellserver/cellserver/internal/storeconn"
 )
 
@@ -68,7 +69,7 @@ func clientTLS(caFile, certFile, keyFile string) (*tls.Config, error) {
 	}
 	config := &tls.Config{}
 	if caFile != "" {
-		authorities, err := os.ReadFile(caFile)
+		authorities, err := bounded.ReadPEM(caFile)
 		if err != nil {
 			return nil, err
 		}
@@ -77,7 +78,7 @@ func clientTLS(caFile, certFile, keyFile string) (*tls.Config, error) {
 		}
 	}
 	if certFile+keyFile != "" {
-		certificate, err := tls.LoadX509KeyPair(cmp.Or(certFile, keyFile), cmp.Or(keyFile, certFile))
+		certificate, err := bounded.LoadKeyPair(cmp.Or(certFile, keyFile), cmp.Or(keyFile, certFile))
 		if err != nil {
 			return nil, fmt.Errorf("--cert and --key: %w", err)
 		}
