@@ -3,6 +3,7 @@ package acl
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -22,7 +23,7 @@ var (
 )
 
 // linesOf splits an ACL file into lines. A CR ends one, unless it seems to be part of a password.
-func linesOf(content string) []textfile.Line {
+func linesOf(content string) iter.Seq[textfile.Line] {
 	return textfile.Lines(content, func(parts []string) bool {
 		return isComment(parts[0]) || strings.TrimSpace(parts[0]) == "" || slices.ContainsFunc(parts[1:], func(part string) bool {
 			words := textfile.Fields(part)

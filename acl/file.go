@@ -4,23 +4,32 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"iter"
 	"maps"
 	"os"
 	"slices"
 	"strings"
 	"unicode"
 
+	"github.com/cellserver/cellserver/internal/bounded"
 	"github.com/cellserver/cellserver/internal/textfile"
 	"github.com/cellserver/cellserver/internal/vfs"
+)
+
+const (
+	// MaxFileBytes is the size of the largest ACL file. It has room for 100,000 users, as a configuration has.
+	MaxFileBytes = 16 << 20
+	// maxFaultBytes is the length from which an error names no more faults. A wrong file has one in every line.
+	maxFaultBytes = 16 << 10
 )
 
 // Load replaces all users by those of an ACL file. Users who are the same as before keep their connections. It returns
 // the users that have changed or are gone: their connections can do nothing more and must be closed. The default user
 // keeps its connections, however it changes; a file that does not define it resets it to its initial state.
 //
-// An error names every fault of every line in Redis's words, and nothing has changed then.
+// An error names the faults of all lines in Redis's words, and nothing has changed then.
 func (s *Store) Load(path string) (replaced []*User, err error) {
-	content, err := os.ReadFile(path)
+	content, err := bounded.ReadFile(path, MaxFileBytes)
 	if err != nil {
 		return nil, fmt.Errorf("Error loading ACLs, opening file '%s': %s", path, reason(err))
 	}
@@ -72,14 +81,21 @@ func reason(err error) string {
 func (s *Store) parseFile(path, content string) (map[string]*profile, error) {
 	profiles := make(map[string]*profile)
 	var faults strings.Builder
-	lines := linesOf(content)
-	hasDefault := slices.ContainsFunc(lines, func(line textfile.Line) bool {
+	hasDefault := false
+	for line := range linesOf(content) {
+		if len(line.Text) > textfile.MaxLineBytes {
+			return nil, fmt.Errorf("Error loading ACLs, reading file '%s', line %d: %w", path, line.Number, textfile.ErrLongLine)
+		}
 		name, _, _ := s.splitLine(line.Trimmed())
-		return name == DefaultUser
-	})
-	for _, line := range lines {
+		hasDefault = hasDefault || name == DefaultUser
+	}
+	for line := range linesOf(content) {
 		if line.Trimmed() == "" || isComment(line.Trimmed()) {
 			continue
+		}
+		if faults.Len() > maxFaultBytes {
+			fmt.Fprintf(&faults, "%s was not checked from line %d on. ", path, line.Number)
+			break
 		}
 		place, before := fmt.Sprintf("%s:%d", path, line.Number), faults.Len()
 		switch name, words, ok := s.splitLine(line.Trimmed()); {
@@ -114,6 +130,9 @@ func (s *Store) parseRules(faults *strings.Builder, place string, words []string
 	}
 	wordsBefore, hasStray := 0, false
 	for _, rule := range rules {
+		if faults.Len() > maxFaultBytes {
+			break
+		}
 		if looksLikeComment(rule) {
 			fmt.Fprintf(faults, "%s: %v. ", place, errComment)
 			break
@@ -132,6 +151,7 @@ func (s *Store) parseRules(faults *strings.Builder, place string, words []string
 		}
 		wordsBefore += 1 + strings.Count(rule, " ")
 	}
+	p.dropRepeats()
 	return p
 }
 
@@ -139,6 +159,7 @@ func (s *Store) parseRules(faults *strings.Builder, place string, words []string
 const newFileMode = 0o600
 
 // Save writes all users to an ACL file, in one step. It keeps the comments that the file has.
+// It neither writes nor replaces a file that is too large for Load.
 func (s *Store) Save(path string) error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
@@ -147,26 +168,42 @@ func (s *Store) Save(path string) error {
 		mode = old.Mode().Perm()
 	}
 	lines := s.List()
-	if old, err := os.ReadFile(path); err == nil {
+	if i := slices.IndexFunc(lines, func(line string) bool { return len(line) > textfile.MaxLineBytes }); i >= 0 {
+		return fmt.Errorf("user %.100s: %w", NameIn(lines[i]), textfile.ErrLongLine)
+	}
+	switch old, err := bounded.ReadFile(path, MaxFileBytes); {
+	case bounded.IsTooLarge(err):
+		return err
+	case err == nil:
 		if decoded, err := textfile.Decode(string(old)); err == nil {
 			lines = s.amongComments(lines, linesOf(decoded))
 		}
 	}
-	return vfs.ReplaceAs(vfs.OS{}, path, []byte(strings.Join(lines, "\n")+"\n"), mode)
+	content := strings.Join(lines, "\n") + "\n"
+	if len(content) > MaxFileBytes {
+		return fmt.Errorf("%s would be %w", path, bounded.SizeError{MaxBytes: MaxFileBytes})
+	}
+	return vfs.ReplaceAs(vfs.OS{}, path, []byte(content), mode)
 }
+
+// NameIn returns the user's name in a line of List.
+func NameIn(line string) string { return strings.SplitN(line, " ", 3)[1] }
 
 // amongComments returns the lines of an old file with each user's line replaced by the one in list,
 // and new users at the end. Without comments to keep it returns list, which is sorted.
-func (s *Store) amongComments(list []string, old []textfile.Line) (lines []string) {
-	if !slices.ContainsFunc(old, func(line textfile.Line) bool { return isComment(line.Trimmed()) }) {
+func (s *Store) amongComments(list []string, old iter.Seq[textfile.Line]) (lines []string) {
+	hasComment := false
+	for line := range old {
+		hasComment = hasComment || isComment(line.Trimmed())
+	}
+	if !hasComment {
 		return list
 	}
-	nameIn := func(line string) string { return strings.SplitN(line, " ", 3)[1] }
 	left := make(map[string]string, len(list))
 	for _, line := range list {
-		left[nameIn(line)] = line
+		left[NameIn(line)] = line
 	}
-	for _, line := range old {
+	for line := range old {
 		if text := line.Trimmed(); text == "" || isComment(text) {
 			lines = append(lines, line.Text)
 		} else if name, _, ok := s.splitLine(text); ok && left[name] != "" {
@@ -175,7 +212,7 @@ func (s *Store) amongComments(list []string, old []textfile.Line) (lines []strin
 		}
 	}
 	for _, line := range list {
-		if left[nameIn(line)] != "" {
+		if left[NameIn(line)] != "" {
 			lines = append(lines, line)
 		}
 	}

@@ -52,7 +52,7 @@ func joinSelectors(words []string) (rules []string, err error) {
 	return rules, nil
 }
 
-// apply applies one rule. The profile must not be in use yet.
+// apply applies one rule. The profile must not be in use yet, and needs dropRepeats after its last rule.
 func (p *profile) apply(c *Catalogue, rule string, channelsByDefault bool) error {
 	switch strings.ToLower(rule) {
 	case "":
@@ -233,11 +233,6 @@ func (s *selector) applyChannels(pattern string) error {
 		return errAfterAllChans
 	case hasSpaces(pattern):
 		return errSyntax
-	}
-	for _, each := range s.channels {
-		if each == pattern {
-			return nil
-		}
 	}
 	s.channels = append(s.channels, pattern)
 	return nil

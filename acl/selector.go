@@ -119,11 +119,6 @@ func (s *selector) addFirstArgument(id CommandID, argument string) {
 	if s.allows(id) {
 		return
 	}
-	for _, each := range s.firstArguments[id] {
-		if strings.EqualFold(each, argument) {
-			return
-		}
-	}
 	if s.firstArguments == nil {
 		s.firstArguments = make(map[CommandID][]string)
 	}
@@ -132,12 +127,6 @@ func (s *selector) addFirstArgument(id CommandID, argument string) {
 
 // addKeys allows an access to the keys that fit a pattern, besides what it allowed already.
 func (s *selector) addKeys(pattern string, access Access) {
-	for i := range s.keys {
-		if s.keys[i].pattern == pattern {
-			s.keys[i].access |= access
-			return
-		}
-	}
 	s.keys = append(s.keys, newKeyPattern(pattern, access))
 }
 

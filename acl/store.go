@@ -113,19 +113,49 @@ func (s *Store) SetUser(name string, words []string) error {
 	if err := s.applyAll(changed, rules); err != nil {
 		return err
 	}
-	s.putUser(name, changed)
+	if user != nil {
+		user.put(s.catalogue, changed)
+		return nil
+	}
+	users := maps.Clone(*s.users.Load())
+	s.putUser(users, name, changed)
+	s.users.Store(&users)
 	return nil
 }
 
 // Define makes the user of a line "user <name> <rule>..." of redis.conf, where each can be defined once. Its errors are
 // SetUser's, without what may be a password, and those of a second definition and of a name that is not what it seems.
 func (s *Store) Define(name string, words []string) error {
+	_, err := s.DefineAll([]Definition{{name, words}})
+	return err
+}
+
+// A Definition is a user's name, and the words that follow it in a line of redis.conf.
+type Definition struct {
+	Name  string
+	Words []string
+}
+
+// DefineAll is Define for many users, which copies the map of users only once. It stops at the first error, and
+// returns how many users it has defined.
+func (s *Store) DefineAll(definitions []Definition) (defined int, err error) {
+	s.changing.Lock()
+	defer s.endChange()
+	users := maps.Clone(*s.users.Load())
+	defer s.users.Store(&users)
+	for i, each := range definitions {
+		if err := s.define(users, each.Name, each.Words); err != nil {
+			return i, err
+		}
+	}
+	return len(definitions), nil
+}
+
+func (s *Store) define(users map[string]*User, name string, words []string) error {
 	rules, err := rulesFor(name, words)
 	if err != nil {
 		return withoutPasswords(err, words)
 	}
-	s.changing.Lock()
-	defer s.endChange()
 	if s.configured[name] {
 		return errDuplicate
 	}
@@ -140,7 +170,7 @@ func (s *Store) Define(name string, words []string) error {
 		return withoutPasswords(err, words)
 	}
 	s.configured[name] = true
-	s.putUser(name, defined)
+	s.putUser(users, name, defined)
 	return nil
 }
 
@@ -159,20 +189,16 @@ func (s *Store) applyAll(p *profile, rules []string) error {
 			return &RuleError{rule, err}
 		}
 	}
+	p.dropRepeats()
 	return nil
 }
 
-// putUser gives a user, or a new one, a profile.
-func (s *Store) putUser(name string, p *profile) {
-	if user := s.User(name); user != nil {
-		user.put(s.catalogue, p)
-		return
+// putUser gives a user a profile. It adds a new user to the map, which must not be in use yet.
+func (s *Store) putUser(users map[string]*User, name string, p *profile) {
+	if users[name] == nil {
+		users[name] = &User{name: name}
 	}
-	user := &User{name: name}
-	user.put(s.catalogue, p)
-	users := maps.Clone(*s.users.Load())
-	users[name] = user
-	s.users.Store(&users)
+	users[name].put(s.catalogue, p)
 }
 
 // Delete removes users and returns those that existed. Their connections can do nothing more and must be closed. It

@@ -85,19 +85,14 @@ func (u *User) HasNoPassword() bool { return u.current.Load().noPassword }
 // addPassword gives the user a password, which it needs from now on.
 func (p *profile) addPassword(hash passwordHash) {
 	p.noPassword = false
-	if !slices.Contains(p.passwords, hash) {
-		p.passwords = append(p.passwords, hash)
-	}
+	p.passwords = append(p.passwords, hash)
 }
 
 // removePassword returns false if the user does not have the password.
 func (p *profile) removePassword(hash passwordHash) bool {
-	i := slices.Index(p.passwords, hash)
-	if i < 0 {
-		return false
-	}
-	p.passwords = slices.Delete(p.passwords, i, i+1)
-	return true
+	before := len(p.passwords)
+	p.passwords = slices.DeleteFunc(p.passwords, func(each passwordHash) bool { return each == hash })
+	return len(p.passwords) < before
 }
 
 // accepts says whether a password is the user's. The time it takes does not depend on which password matches, or how

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -18,7 +19,7 @@ const commentsStandAlone = "a comment needs a line of its own"
 // linesOf splits a file into lines. Redis takes a CR without LF for a space, so a comment that ends
 // in one hides the directives after it. Here it ends a line, except where that would change the
 // meaning of a valid file: within quotes, between a directive's words, or inside a comment.
-func linesOf(content string) []textfile.Line {
+func linesOf(content string) iter.Seq[textfile.Line] {
 	onlyCR := !strings.Contains(strings.TrimRight(content, "\r\n"), "\n")
 	return textfile.Lines(content, func(parts []string) bool {
 		first, err := splitLine(strings.TrimSpace(parts[0]))
@@ -57,6 +58,9 @@ func explain(err error, line textfile.Line) error {
 
 func beginsComment(word string) bool { return strings.HasPrefix(word, "#") }
 
+// maxInvisibleWarnings is how many lines get a warning. One editor's mistake can touch every line.
+const maxInvisibleWarnings = 100
+
 // warnOfInvisible warns of an invisible character in a directive. It may be meant, as part of a
 // password, but more often it was pasted in with one. In a comment only a CR matters.
 func (r *reader) warnOfInvisible(line textfile.Line, source Source) {
@@ -69,7 +73,12 @@ func (r *reader) warnOfInvisible(line textfile.Line, source Source) {
 	default:
 		return
 	}
-	r.config.Warnings = append(r.config.Warnings, fmt.Sprintf("Reading %s: %s", source, warning))
+	switch r.invisibles++; {
+	case r.invisibles <= maxInvisibleWarnings:
+		r.config.Warnings = append(r.config.Warnings, fmt.Sprintf("Reading %s: %s", source, warning))
+	case r.invisibles == maxInvisibleWarnings+1:
+		r.config.Warnings = append(r.config.Warnings, "Further lines with invisible characters are not shown")
+	}
 }
 
 // warnOfQuotes warns of secrets whose quotes the syntax has not removed, such as typographic ones.

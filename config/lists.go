@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -43,14 +42,16 @@ type nodeAddresses struct{ addresses }
 
 func (nodeAddresses) parse(_ string, words []string) (string, error) {
 	words = split(words)
-	for i, word := range words {
+	seen := map[string]bool{}
+	for _, word := range words {
 		host, port, _ := net.SplitHostPort(word)
 		if n, ok := resp.ParseRedisInt([]byte(port)); !ok || n < 1 || n > 65535 || !hostName.MatchString(host) {
 			return "", fmt.Errorf("%q is not host:port", word)
 		}
-		if slices.ContainsFunc(words[:i], func(other string) bool { return strings.EqualFold(other, word) }) {
+		if seen[strings.ToLower(word)] {
 			return "", fmt.Errorf("%s is named twice", word)
 		}
+		seen[strings.ToLower(word)] = true
 	}
 	return strings.Join(words, " "), nil
 }

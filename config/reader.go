@@ -17,7 +17,11 @@ const (
 	// maxIncludes is how deep files may include each other. (Redis has no limit: a file that includes itself is read until
 	// there is no memory.)
 	maxIncludes = 16
-	// maxFileBytes is the size of the largest file that is read: naming a log or a device by mistake fails at once.
+	// maxIncludedFiles is how many files may be included in all. Without it, a few files that each include the
+	// next one several times would take years. A pattern without a match counts as one, for the search.
+	maxIncludedFiles = 10_000
+	// maxFileBytes is how much is read of all files together, so naming a log or a device by mistake fails at once.
+	// It has room for 100,000 users.
 	maxFileBytes = 16 << 20
 )
 
@@ -31,10 +35,16 @@ var (
 // A reader gives a configuration the values that lines say.
 type reader struct {
 	config *Config
-	depth  int // of includes
 	saves  bool
 	given  []given  // in the order in which they came
 	names  []string // of directives without a value, in the order in which they came
+
+	named, noted map[string]bool // what names and config.Notes have
+
+	depth      int // of includes
+	included   int // files, each as often as it was included
+	readBytes  int // of all files
+	invisibles int // lines with an invisible character
 
 	stdin     io.Reader
 	fromStdin bool // whether it is to be read
@@ -68,12 +78,18 @@ func (r *reader) read(name string, content []byte) error {
 	if len(content) > maxFileBytes {
 		return fmt.Errorf("the configuration in '%s' is longer than %d bytes", name, maxFileBytes)
 	}
+	if r.readBytes += len(content); r.readBytes > maxFileBytes {
+		return fmt.Errorf("with '%s', the configuration's files together are longer than %d bytes", name, maxFileBytes)
+	}
 	decoded, err := textfile.Decode(string(content))
 	if err != nil {
 		return fmt.Errorf("can't read the configuration in '%s': %w", name, err)
 	}
-	for _, line := range linesOf(decoded) {
+	for line := range linesOf(decoded) {
 		source, text := Source{name, line.Number}, line.Trimmed()
+		if len(line.Text) > textfile.MaxLineBytes {
+			return fmt.Errorf("can't read %s: %w", source, textfile.ErrLongLine)
+		}
 		words, err := splitLine(text)
 		r.warnOfInvisible(line, source)
 		if err == nil && len(words) > 0 {
@@ -175,14 +191,12 @@ func (r *reader) set(name string, values []string) error {
 			values = texts(words)
 		}
 	}
+	var err error
 	if d.name == "save" {
-		// The first save clears the default; each further one adds to those before it.
-		if r.saves && strings.Join(values, "") != "" {
-			values = append(strings.Fields(d.get(r.config)), split(values)...)
-		}
-		r.saves = true
+		err = r.addSavePoints(d, values)
+	} else {
+		err = d.set(r.config, values)
 	}
-	err := d.set(r.config, values)
 	var broken *promiseError
 	if err != nil && !errors.As(err, &broken) {
 		return err
@@ -197,9 +211,31 @@ func (r *reader) set(name string, values []string) error {
 	return nil
 }
 
-func (r *reader) name(name string) {
-	if !slices.Contains(r.names, name) {
-		r.names = append(r.names, name)
+// addSavePoints applies a save line. The first one clears the default, as an empty one does. Each further one adds
+// to those before it.
+func (r *reader) addSavePoints(save *directive, values []string) error {
+	var earlier []SavePoint
+	if r.saves && strings.Join(values, "") != "" {
+		earlier = r.config.Save
+	}
+	r.saves, r.config.Save = true, nil // or set would spell out all earlier points, for each line
+	err := save.set(r.config, values)
+	r.config.Save = append(earlier, r.config.Save...)
+	return err
+}
+
+func (r *reader) name(name string) { appendOnce(&r.names, &r.named, name) }
+
+// appendOnce appends a text to a list that lacks it. It keeps the list's texts in a set, which may be nil at first.
+func appendOnce(list *[]string, set *map[string]bool, text string) {
+	if *set == nil {
+		*set = map[string]bool{}
+		for _, each := range *list {
+			(*set)[each] = true
+		}
+	}
+	if !(*set)[text] {
+		*list, (*set)[text] = append(*list, text), true
 	}
 }
 
@@ -223,6 +259,9 @@ func (r *reader) include(pattern string, source Source) error {
 		if at, _ := textfile.Index(written); len(paths) == 0 && (at >= 0 || strings.ContainsAny(written, "“”‘’")) {
 			return errors.New("the pattern matches no file, and has an invisible character or typographic quotes")
 		}
+	}
+	if r.included += max(len(paths), 1); r.included > maxIncludedFiles {
+		return fmt.Errorf("files are included more than %d times in all", maxIncludedFiles)
 	}
 	r.depth++
 	defer func() { r.depth-- }()
@@ -255,8 +294,4 @@ func CheckModule(path string) error {
 	return nil
 }
 
-func (r *reader) note(text string) {
-	if !slices.Contains(r.config.Notes, text) {
-		r.config.Notes = append(r.config.Notes, text)
-	}
-}
+func (r *reader) note(text string) { appendOnce(&r.config.Notes, &r.noted, text) }

@@ -100,7 +100,7 @@ type fileText struct {
 
 func newFileText(content string) (*fileText, error) {
 	t := &fileText{at: make(map[string][]int), bom: strings.HasPrefix(content, textfile.BOM), end: "\n"}
-	for _, line := range linesOf(content) {
+	for line := range linesOf(content) {
 		if line.Number == 1 {
 			t.end = line.End
 		}

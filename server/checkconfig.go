@@ -2,8 +2,8 @@ package server
 
 import (
 	"errors"
-	"fmt"
 
+	"github.com/cellserver/cellserver/server/internal/aclcmd"
 	"github.com/cellserver/cellserver/server/internal/cmdinfo"
 	"github.com/cellserver/cellserver/server/internal/preflight"
 )
@@ -23,10 +23,8 @@ func CheckConfig(config Config) error {
 	commands := newOperations(&config)
 	users := newACL(commands)
 	users.SetChannelsByDefault(config.ACLPubSubDefault == "allchannels")
-	for _, line := range config.Users {
-		if err := users.Define(line.Words[1], line.Words[2:]); err != nil {
-			return fmt.Errorf("%s: %w", line.Source, err)
-		}
+	if err := aclcmd.DefineUsers(users, config.Users); err != nil {
+		return err
 	}
 	return cmdinfo.NewRenamer(commands.names, users.Catalogue().Absent()).Rename(config.Renames)
 }

@@ -34,8 +34,9 @@ func Parse(name, content string) (*Set, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	f := file{name: name, numbers: map[*Limit]int{}, set: &Set{policies: map[string]*Policy{}, plans: map[string]bool{}}}
-	lines := textfile.Lines(content, func([]string) bool { return true })
-	for _, line := range lines {
+	lastLine := 0
+	for line := range textfile.Lines(content, func([]string) bool { return true }) {
+		lastLine = line.Number
 		text, _, _ := strings.Cut(line.Text, "#")
 		words := notation.Words(text)
 		if len(words) == 0 {
@@ -61,7 +62,7 @@ func Parse(name, content string) (*Set, error) {
 		}
 	}
 	if !strings.HasSuffix(content, "\n") && !strings.HasSuffix(content, "\r") {
-		f.warn(len(lines), "the file does not end with a newline, so it may be cut off")
+		f.warn(lastLine, "the file does not end with a newline, so it may be cut off")
 	}
 	sum := sha256.Sum256([]byte(strings.Join(f.set.Lines, "\n")))
 	f.set.Digest = fmt.Sprintf("%x", sum[:8])

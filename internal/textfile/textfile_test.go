@@ -18,7 +18,7 @@ func TestCheckEncoding(t *testing.T) {
 }
 
 func TestLines(t *testing.T) {
-	got := Lines(BOM+"a\r\n\nb\r\rc\n"+BOM+"one\rline\nd\r", func(parts []string) bool { return parts[0] != "one" })
+	got := slices.Collect(Lines(BOM+"a\r\n\nb\r\rc\n"+BOM+"one\rline\nd\r", func(parts []string) bool { return parts[0] != "one" }))
 	want := []Line{{1, "a", "\r\n"}, {2, "", "\n"}, {3, "b", "\n"}, {4, "", "\n"}, {5, "c", "\n"}, {6, "one\rline", "\n"}, {7, "d", "\n"}}
 	if !slices.Equal(got, want) {
 		t.Errorf("%+v", got)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/bounded"
 	"github.com/cellserver/cellserver/internal/textfile"
 )
 
@@ -36,13 +37,13 @@ func (u *Users) warnOfUsers(c *config.Config) {
 		return
 	}
 	path := c.Path(c.ACLFile)
-	content, err := os.ReadFile(path)
+	content, err := bounded.ReadFile(path, acl.MaxFileBytes)
 	if err != nil {
 		return // it has been loaded, and has gone since
 	}
 	text, _ := textfile.Decode(string(content)) // the loader has reported any error
 	onlyCR := !strings.Contains(text, "\n")
-	for _, line := range textfile.Lines(text, func([]string) bool { return onlyCR }) {
+	for line := range textfile.Lines(text, func([]string) bool { return onlyCR }) {
 		switch invisible := textfile.Invisible(line.Text); {
 		case strings.HasPrefix(line.Trimmed(), "#"):
 		case invisible != "":
@@ -67,25 +68,45 @@ func (u *Users) UserLines(c *config.Config) ([]string, error) {
 	}
 	included := acl.NewStore(u.Store.Catalogue())
 	included.SetChannelsByDefault(c.ACLPubSubDefault == "allchannels")
+	elsewhere := slices.DeleteFunc(files.Users, func(line config.Line) bool { return line.Source.File == c.File })
+	if err := DefineUsers(included, elsewhere); err != nil {
+		return nil, err
+	}
 	lines := u.Store.List()
-	for _, line := range files.Users {
-		if line.Source.File == c.File {
-			continue
-		}
+	left, defined := byName(lines), byName(included.List())
+	for _, line := range elsewhere {
 		name := line.Words[1]
-		if err := included.Define(name, line.Words[2:]); err != nil {
-			return nil, fmt.Errorf("%s: %w", line.Source, err)
-		}
-		i := slices.IndexFunc(lines, func(each string) bool { return strings.HasPrefix(each, "user "+name+" ") })
-		if i < 0 || !slices.Contains(included.List(), lines[i]) {
+		if left[name] != defined[name] {
 			return nil, fmt.Errorf("user %s has changed, and is defined in %s: edit or remove that line first", name, line.Source)
 		}
-		lines = slices.Delete(lines, i, i+1)
+		delete(left, name)
 	}
+	lines = slices.DeleteFunc(lines, func(line string) bool { return left[acl.NameIn(line)] == "" })
 	for i, line := range lines {
 		lines[i] = quoteRules(line)
 	}
 	return lines, nil
+}
+
+// byName returns the lines of ACL LIST by their users' names.
+func byName(list []string) map[string]string {
+	lines := make(map[string]string, len(list))
+	for _, line := range list {
+		lines[acl.NameIn(line)] = line
+	}
+	return lines
+}
+
+// DefineUsers makes the users of a configuration's user lines. An error says which line is faulty.
+func DefineUsers(store *acl.Store, lines []config.Line) error {
+	definitions := make([]acl.Definition, len(lines))
+	for i, line := range lines {
+		definitions[i] = acl.Definition{Name: line.Words[1], Words: line.Words[2:]}
+	}
+	if defined, err := store.DefineAll(definitions); err != nil {
+		return fmt.Errorf("%s: %w", lines[defined].Source, err)
+	}
+	return nil
 }
 
 // quoteRules turns a line of ACL LIST into one of redis.conf, where quotes are special and an empty
@@ -108,10 +129,8 @@ func (u *Users) LoadUsers(c *config.Config) error {
 		u.Store.SetDefaultPassword(c.RequirePass)
 	}
 	if c.ACLFile == "" {
-		for _, line := range c.Users {
-			if err := u.Store.Define(line.Words[1], line.Words[2:]); err != nil {
-				return fmt.Errorf("%s: %w", line.Source, err)
-			}
+		if err := DefineUsers(u.Store, c.Users); err != nil {
+			return err
 		}
 		u.warnOfUsers(c)
 		return nil
