@@ -102,8 +102,12 @@ func (l *Logger) reachSystem() (err error) {
 // A logFile is the path of a file that is opened for each write.
 type logFile string
 
+// fileMode is for a new log, which names callers. The group may read it, so that a log shipper can.
+// A file that exists keeps its mode.
+const fileMode = 0o640
+
 func (f logFile) open() (*os.File, error) {
-	return os.OpenFile(string(f), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	return os.OpenFile(string(f), os.O_WRONLY|os.O_CREATE|os.O_APPEND, fileMode)
 }
 
 func (f logFile) Write(line []byte) (int, error) {
