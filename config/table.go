@@ -65,7 +65,7 @@ var working = []directive{
 	{name: "tls-auth-clients", kind: choice{"no", "yes", "optional"}, value: "yes", field: func(c *Config) any { return &c.TLS.AuthClients }},
 	{name: "tls-protocols", kind: anyText, field: func(c *Config) any { return &c.TLS.Protocols }},
 	{name: "tls-ciphers", kind: anyText, field: func(c *Config) any { return &c.TLS.Ciphers }},
-	{name: "tls-auto-reload-interval", kind: count, value: "0", field: func(c *Config) any { return &c.TLSAutoReloadSeconds }},
+	{name: "tls-auto-reload-interval", kind: count, value: "5", field: func(c *Config) any { return &c.TLSAutoReloadSeconds }},
 	{name: "tls-session-caching", kind: boolean{}, value: "yes", field: func(c *Config) any { return &c.TLS.SessionCaching }},
 
 	{name: "requirepass", secret: true, kind: anyText, help: "password of the default user", field: func(c *Config) any { return &c.RequirePass }},

@@ -14,7 +14,7 @@ type TLSOptions = config.TLSOptions
 // ReloadTLS reads the certificates again. Existing connections continue; new ones use the new certificates. If it returns an
 // error, nothing has changed.
 func (s *Server) ReloadTLS(options TLSOptions) error {
-	config, err := peer.LoadTLS(&options)
+	config, err := s.renewal.Load(&options)
 	if err == nil {
 		s.tls.Store(config)
 	}
@@ -34,7 +34,7 @@ func (s *Server) Reload() {
 
 // watchCertificates applies tls-auto-reload-interval, until the loops end.
 func (s *Server) watchCertificates() {
-	peer.WatchCertificates(s.config, s.stopped, func() {
+	s.renewal.Watch(s.config, s.stopped, func() {
 		s.setting.Lock() // or it could undo a CONFIG SET
 		defer s.setting.Unlock()
 		s.reloadCertificates()

@@ -21,6 +21,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/migrate"
 	"github.com/cellserver/cellserver/server/internal/notify"
 	"github.com/cellserver/cellserver/server/internal/passwords"
+	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/server/internal/refusallog"
@@ -86,6 +87,7 @@ type Server struct {
 type entrance struct {
 	listeners    *listen.Listeners
 	tls          atomic.Pointer[tls.Config] // for new connections to tls-port
+	renewal      peer.Renewal               // of the files that tls was made of
 	handshakes   netio.Handshakes           // of its clients
 	sockets      *sockmem.Set
 	acceptor     *netio.Acceptor

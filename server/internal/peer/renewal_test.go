@@ -20,7 +20,7 @@ func TestWatchCertificates(t *testing.T) {
 		}
 		var current atomic.Pointer[config.Config]
 		var reloads atomic.Int32
-		go WatchCertificates(current.Load, t.Context().Done(), func() { reloads.Add(1) })
+		go new(Renewal).Watch(current.Load, t.Context().Done(), func() { reloads.Add(1) })
 		time.Sleep(time.Second / 2)
 		for i, step := range []struct {
 			interval int
