@@ -35,15 +35,24 @@ var (
 	harmless = regexp.MustCompile(`^([ \t=]\d{1,5})?$`)
 )
 
-// lineWithoutSecrets cuts a line where a secret may begin. The line has an error, so its words may
-// not be what they seem: an unknown name may be a misspelt requirepass, or the rest of a user's line.
+// lineWithoutSecrets cuts a line where a secret may begin.
 func lineWithoutSecrets(line string) string {
+	end := startOfSecret(line)
+	if end == len(line) {
+		return line
+	}
+	return strings.TrimSuffix(line[:end], "\r") + redacted
+}
+
+// startOfSecret returns where a secret may begin in a line, or the line's length. The line may have an error, so its words
+// may not be what they seem: an unknown name may be a misspelt requirepass, or the rest of a user's line.
+func startOfSecret(line string) int {
 	match := firstName.FindStringSubmatch(line)
 	name, rest := strings.ToLower(match[1]), line[len(match[0]):]
 	end := len(line)
 	switch {
 	case strings.Contains(line, "\x00"), name == "" && rest != "":
-		return redacted
+		return 0
 	case name == "user":
 		if i := strings.IndexAny(line, "><#!"); i >= 0 {
 			end = i
@@ -57,8 +66,46 @@ func lineWithoutSecrets(line string) string {
 	if found := beforeSecret.FindStringIndex(line); found != nil {
 		end = min(end, found[1])
 	}
-	if end == len(line) {
-		return line
+	return end
+}
+
+// FindSecrets is a cmdline.Finder for the options of a server. It hides an option from its first secret to its end.
+// Other arguments, such as a subcommand's, are skipped.
+func FindSecrets(args []string, hide func(arg, start, end int)) {
+	for i := 0; i < len(args); {
+		name := firstName.FindStringSubmatch(args[i])[1]
+		if !isOption(args[i]) || !isDirective(name) && !strings.Contains(args[i], "\n") {
+			i++
+			continue
+		}
+		option := args[i : i+lineOf(args[i:])]
+		start := startOfSecretInOption(strings.Join(option, " "))
+		for _, arg := range option {
+			if start < len(arg) {
+				hide(i, max(0, start), len(arg))
+			}
+			start -= len(arg) + len(" ")
+			i++
+		}
 	}
-	return strings.TrimSuffix(line[:end], "\r") + redacted
+}
+
+// beforeNewName matches up to the name that rename-command gives, which serves as a password.
+var beforeNewName = regexp.MustCompile(`(?i)^-*rename-command\s+\S+\s+`)
+
+// startOfSecretInOption is startOfSecret for an option, which may have several lines.
+func startOfSecretInOption(text string) (start int) {
+	for line := range strings.Lines(text) {
+		content := strings.TrimSuffix(line, "\n")
+		at := startOfSecret(content)
+		if before := beforeNewName.FindString(content); before != "" {
+			at = min(at, len(before))
+		}
+		// A password may begin with a line end.
+		if at < len(content) || beforeSecret.MatchString(content) {
+			return start + at
+		}
+		start += len(line)
+	}
+	return start
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -61,6 +62,33 @@ func TestIsSecret(t *testing.T) {
 	} {
 		if IsSecret([]byte(name)) != secret {
 			t.Errorf("%s: %v", name, !secret)
+		}
+	}
+}
+
+func TestFindSecrets(t *testing.T) {
+	for given, want := range map[string]string{
+		"a.conf|--port|7000|--requirepass|pw|--dir|d":     "a.conf|--port|7000|--requirepass|**|--dir|d",
+		"--REQUIREPASS pw|--save|--masterauth|--pw":       "--REQUIREPASS **|--save|--masterauth|****",
+		"--primaryauth|(redacted)|-":                      "--primaryauth|**********|*",
+		"--requirepass|\npw":                              "--requirepass|***",
+		"--tls-client-key-file-pass|pw":                   "--tls-client-key-file-pass|**",
+		"--user|app|on|>pw|~k|--port|1":                   "--user|app|on|***|**|--port|1",
+		"--user app on #0a ~k|--user b on +get":           "--user app on ******|--user b on +get",
+		"--port 1\nrequirepass pw":                        "--port 1\nrequirepass **",
+		"--\nrequirepass pw":                              "--\nrequirepass **",
+		"--rename-command|CONFIG|pw":                      "--rename-command|CONFIG|**",
+		"check|--config|--requirepass|pw":                 "check|--config|--requirepass|**",
+		"top|--url|redis://host|--json|--requirepass|":    "top|--url|redis://host|--json|--requirepass|",
+		"--password-dir|/run/secrets|--aclfile|users.acl": "--password-dir|/run/secrets|--aclfile|users.acl",
+	} {
+		args := strings.Split(given, "|")
+		shown := slices.Clone(args)
+		FindSecrets(args, func(arg, start, end int) {
+			shown[arg] = shown[arg][:start] + strings.Repeat("*", end-start) + shown[arg][end:]
+		})
+		if got := strings.Join(shown, "|"); got != want {
+			t.Errorf("%q is shown as %q, want %q", given, got, want)
 		}
 	}
 }

@@ -24,6 +24,7 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/service"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/settings"
+	"github.com/cellserver/cellserver/internal/cmdline"
 	"github.com/cellserver/cellserver/internal/urlsecret"
 	"github.com/cellserver/cellserver/internal/version"
 )
@@ -43,6 +44,7 @@ Usage:
 var serviceLog = newStderr(os.Stderr)
 
 func main() {
+	cmdline.Hide(urlsecret.Find)
 	if os.Getenv("GRPC_GO_LOG_SEVERITY_LEVEL") == "" { // gRPC then logs only errors
 		grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, serviceLog))
 	}

@@ -18,12 +18,15 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/container"
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/rediscli"
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/cmdline"
 	"github.com/cellserver/cellserver/internal/urlsecret"
 	"github.com/cellserver/cellserver/server"
 )
 
 func main() {
+	cmdline.Hide(config.FindSecrets, urlsecret.Find, rediscli.FindSecrets)
 	var err error
 	if container.Inside() {
 		err = runInImage(filepath.Base(os.Args[0]), os.Args[1:])
