@@ -8,11 +8,16 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
+	"testing/fstest"
 	"time"
 
+	"github.com/redis/rueidis"
+
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
+	"github.com/cellserver/cellserver/internal/restore"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/persistence"
 )
@@ -87,14 +92,14 @@ func TestRestoreFiles(t *testing.T) {
 	for text, content := range faulty {
 		_, want := startRestore(t, n.URL(), fileOf(t, sound), fileOf(t, content))
 		want(1, "nothing was restored", text)
+		stdin, want := startRestore(t, n.URL(), fileOf(t, sound), "-")
+		_, _ = stdin.Write(content)
+		want(1, "nothing was restored", text)
 	}
 	wantRestore(t, n.URL(), backupOf(t, 0), 1, "has no limits or strings")
 	wantRestore(t, n.URL()+"/1", sound, 1, "must not name a database")
 	if size := n.Do(t, "DBSIZE"); size != "0" {
 		t.Fatalf("faulty files have left %s keys", size)
-	}
-	for text, content := range faulty {
-		wantRestore(t, n.URL(), content, 1, "broke off", text)
 	}
 
 	n.Do(t, "SET", "key:7", "newer")
@@ -131,18 +136,74 @@ func TestRestoreRefusals(t *testing.T) {
 	wantRestore(t, harness.StartClusterNode(t, testenv.FreePort(t)).URL(), small, 1, "this node is in none")
 }
 
+// TestRestoreKeepsNoCopyOfAPipe also runs it where only the working directory can be written, as in a pod.
+func TestRestoreKeepsNoCopyOfAPipe(t *testing.T) {
+	t.Parallel()
+	n, dir := harness.StartSingleStore(t)[0], t.TempDir()
+	for _, row := range []struct{ temp, working, want string }{
+		{dir, "/proc", "restored 5 keys"},
+		{filepath.Join(dir, "missing"), dir, "restored 5 keys"},
+		{filepath.Join(dir, "missing"), "/proc", "set TMPDIR"},
+	} {
+		command := testenv.Command(harness.Binary(t, false), "restore", "--url", n.URL(), "-")
+		command.Env, command.Dir = append(os.Environ(), "REDISCLI_AUTH=", "TMPDIR="+row.temp), row.working
+		command.Stdin = bytes.NewReader(backupOf(t, 5, 0))
+		out, _ := command.CombinedOutput()
+		if left, err := os.ReadDir(dir); err != nil || len(left) > 0 || !strings.Contains(string(out), row.want) {
+			t.Errorf("%+v leaves %v (%v), and prints %s", row, left, err, out)
+		}
+	}
+}
+
+// An interruption is the output of a restore. It runs whenever the restore has sent a file.
+type interruption func()
+
+func (i interruption) Write(line []byte) (int, error) {
+	i()
+	return len(line), nil
+}
+
+// wantInterrupted restores a backup and then one more key, with an interruption between the two.
+func wantInterrupted(t *testing.T, url string, backup []byte, interrupt func(), text string) {
+	t.Helper()
+	options, err := rueidis.ParseURL(url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	options.DisableCache, options.PipelineMultiplex = true, -1 // one connection, which the last key opens again
+	var files []*os.File
+	for _, content := range [][]byte{backup, backupOf(t, 1, 0)} {
+		file, err := os.Open(fileOf(t, content))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer file.Close()
+		files = append(files, file)
+	}
+	connect := func(int) (rueidis.Client, error) { return rueidis.NewClient(options) }
+	err = restore.Run(connect, files, interruption(sync.OnceFunc(interrupt)), fstest.MapFS{})
+	if !strings.Contains(fmt.Sprint(err), text) {
+		t.Fatalf("got %v, want %q", err, text)
+	}
+}
+
 // TestRestoreAcrossRestart: every key gets an OK, but the server has forgotten the first ones.
 func TestRestoreAcrossRestart(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	n, backup := harness.StartSingleStore(t)[0], backupOf(t, 1500, 0)
+	restart := func() {
+		n.Kill()
+		n.Start(t)
+	}
+	wantInterrupted(t, n.URL(), backup, restart, "a master has changed or restarted")
+
+	// While a pipe is being read, nothing has been sent that a restart could lose.
 	stdin, want := startRestore(t, n.URL(), "-")
-	_, _ = stdin.Write(backup[:len(backup)-1])
-	n.Await(t, "1000", "DBSIZE")
-	n.Kill()
-	n.Start(t)
+	_, _ = stdin.Write(backup[:len(backup)-1]) // more than a pipe holds, so the restore has connected
+	restart()
 	_, _ = stdin.Write(backup[len(backup)-1:])
-	want(1, "a master has changed or restarted")
+	want(0, "restored 1500 keys")
 }
 
 // TestRestoreWaitsForReplicas: a failover right after a restore must not lose its keys.
@@ -193,13 +254,10 @@ func TestRestoreIntoCluster(t *testing.T) {
 	}
 
 	backup := backupOf(t, 1500, 0)
-	stdin, want := startRestore(t, url, "-")
-	_, _ = stdin.Write(backup[:len(backup)-1])
-	harness.WaitFor(t, "the first keys have arrived", func() bool { return replica.Do(t, "KEYS", "key:*") != "[]" })
-	replica.Do(t, "CLUSTER", "FAILOVER")
-	replica.Await(t, "role:master", "INFO", "replication")
-	_, _ = stdin.Write(backup[len(backup)-1:])
-	want(1, "keys may be missing")
+	wantInterrupted(t, url, backup, func() {
+		replica.Do(t, "CLUSTER", "FAILOVER")
+		replica.Await(t, "role:master", "INFO", "replication")
+	}, "keys may be missing")
 	replica.Await(t, "state=online", "INFO", "replication")
 	wantRestore(t, url, backup, 0, "restored 1500 keys")
 	wantRestore(t, url, backupOf(t, 5, 0, 1), 1, "restored 5 keys, but not the 5 in other databases: a cluster's ordinary port has only database 0")

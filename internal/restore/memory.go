@@ -11,7 +11,7 @@ import (
 const workBytes = 8 << 20
 
 // checkMemory fails unless the control group can spare so many bytes. A restore may run in a server's
-// container, where the kernel would kill both. A pipe does not tell in advance how much that server
+// container, where the kernel would kill both. A file does not tell in advance how much that server
 // will grow, so the check is repeated after each batch.
 func checkMemory(root fs.FS, needBytes int64) error {
 	h := cgroup.ReadHeadroom(root)

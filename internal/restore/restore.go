@@ -23,49 +23,47 @@ const (
 )
 
 // Run restores the files in their order, and writes a line about each to out. Connect returns a new
-// client for a database. A file that can be read twice, unlike a pipe, is checked before any key is sent.
+// client for a database. All files, pipes too, are checked to their end before any key is sent.
 // Root is the file system that shows the control group whose memory limit applies.
 func Run(connect func(db int) (rueidis.Client, error), files []*os.File, out io.Writer, root fs.FS) error {
 	if err := checkMemory(root, workBytes); err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
-	client, err := connect(0)
+	// A wrong URL must not use a pipe up.
+	client, before, err := open(connect)
 	if err != nil {
-		return fmt.Errorf("cannot connect: %w", err)
+		return err
 	}
-	defer client.Close()
-	before, err := findMasters(client)
-	if err != nil {
-		return fmt.Errorf("nothing was restored: %w", err)
-	}
-	// The servers' clocks say what has expired, since this machine's may be wrong.
-	options := persistence.RDBOptions{NowNanos: before.earliestClock(), Databases: engine.Databases, SkipOtherDatabases: true}
-	if client.Mode() == rueidis.ClientModeCluster {
-		options.Databases = 1
-	}
-	discard := persistence.DiscardLike(func([]byte) bool { return true })
-	for _, file := range files {
-		if start, err := file.Seek(0, io.SeekCurrent); err == nil {
-			_, err = read(file, options, discard)
-			if _, errSeek := file.Seek(start, io.SeekStart); err != nil || errSeek != nil {
-				return fmt.Errorf("nothing was restored: %w", cmp.Or(err, errSeek))
-			}
+	options := optionsFor(client, before)
+	client.Close()
+	inputs := make([]input, len(files))
+	for i, file := range files {
+		inputs[i], err = check(file, options, root)
+		defer inputs[i].close()
+		if err != nil {
+			return fmt.Errorf("nothing was restored: %w", err)
 		}
 	}
 
+	// A pipe can take long, and a restart or a failover before the first key loses none of them.
+	if client, before, err = open(connect); err != nil {
+		return err
+	}
+	defer client.Close()
+	options = optionsFor(client, before)
 	s := &sender{StringSink: discard, root: root, connect: connect, first: client, client: client}
 	defer s.use(0)
 	options.Progress = func(int64) error { return s.err }
 	var usable, otherDatabases int64
-	for _, file := range files {
-		found, err := read(file, options, s)
+	for _, in := range inputs {
+		found, err := read(in.name, in.file, options, s)
 		if err == nil {
 			s.flush()
 		}
 		if err = cmp.Or(s.err, err); err != nil {
 			return fmt.Errorf("the restore broke off after %d keys, and is safe to repeat: %w", s.restored, err)
 		}
-		describe(out, file.Name(), found, options.NowNanos)
+		describe(out, in.name, found, options.NowNanos)
 		usable, otherDatabases = usable+found.Entries+found.Expired, otherDatabases+found.OtherDatabases
 	}
 	switch err := before.confirm(client); {
@@ -84,9 +82,32 @@ func Run(connect func(db int) (rueidis.Client, error), files []*os.File, out io.
 	return nil
 }
 
+// open connects to database 0, and finds the masters.
+func open(connect func(db int) (rueidis.Client, error)) (rueidis.Client, masters, error) {
+	client, err := connect(0)
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot connect: %w", err)
+	}
+	found, err := findMasters(client)
+	if err != nil {
+		client.Close()
+		return nil, nil, fmt.Errorf("nothing was restored: %w", err)
+	}
+	return client, found, nil
+}
+
+// optionsFor lets the servers' clocks say what has expired, since this machine's may be wrong.
+func optionsFor(client rueidis.Client, m masters) persistence.RDBOptions {
+	options := persistence.RDBOptions{NowNanos: m.earliestClock(), Databases: engine.Databases, SkipOtherDatabases: true}
+	if client.Mode() == rueidis.ClientModeCluster {
+		options.Databases = 1
+	}
+	return options
+}
+
 // read passes a file's keys to a sink. Unlike a server's start, it refuses a file that goes on after its
 // end, because the rest may be a second backup or the commands of an AOF.
-func read(file *os.File, options persistence.RDBOptions, sink persistence.Sink) (persistence.Found, error) {
+func read(name string, file io.Reader, options persistence.RDBOptions, sink persistence.Sink) (persistence.Found, error) {
 	const endless = 1 << 62
 	source := &io.LimitedReader{R: file, N: endless} // N counts the bytes that are read
 	found, size, err := persistence.ReadRDBInto(source, options, sink)
@@ -98,7 +119,7 @@ func read(file *os.File, options persistence.RDBOptions, sink persistence.Sink) 
 			return found, nil
 		}
 	}
-	return found, fmt.Errorf("%s: %w", file.Name(), err)
+	return found, fmt.Errorf("%s: %w", name, err)
 }
 
 func describe(out io.Writer, name string, found persistence.Found, nowNanos int64) {
