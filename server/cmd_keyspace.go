@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -74,11 +75,21 @@ func dbSize(l *loop, s *session, _ [][]byte, w *resp.Writer) {
 }
 
 func flushDB(l *loop, s *session, args [][]byte, w *resp.Writer) {
-	flush(l, args, w, func() { l.server.shards.Flush(s.db) })
+	flush(l, args, w, func() {
+		l.logDatabaseChange(fmt.Sprint("FLUSHDB of database ", s.db), "removed", l.server.shards.Len(s.db))
+		l.server.shards.Flush(s.db)
+	})
 }
 
 func flushAll(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-	flush(l, args, w, l.server.flushAll)
+	flush(l, args, w, func() {
+		keys := 0
+		for db := range l.server.config().Databases {
+			keys += l.server.shards.Len(db)
+		}
+		l.logDatabaseChange("FLUSHALL", "removed", keys)
+		l.server.flushAll()
+	})
 }
 
 // swapDB answers SWAPDB index index. Connections that have selected one of the two databases see the other's keys from then on.
@@ -105,7 +116,13 @@ func swapDB(l *loop, s *session, args [][]byte, w *resp.Writer) {
 		w.Error(err.Error())
 		return
 	}
-	l.changeAll(w, func() { l.server.shards.Swap(first, second) })
+	l.changeAll(w, func() {
+		shards := l.server.shards
+		if first != second {
+			l.logDatabaseChange(fmt.Sprint("SWAPDB ", first, second), "moved", shards.Len(first)+shards.Len(second))
+		}
+		shards.Swap(first, second)
+	})
 }
 
 // changeAll answers a command that changes whole databases.

@@ -12,6 +12,7 @@ import (
 	"github.com/cellserver/cellserver/server/internal/keycmd"
 	"github.com/cellserver/cellserver/server/internal/policycmd"
 	"github.com/cellserver/cellserver/server/internal/stats"
+	"strings"
 )
 
 // handlers binds functions to the rows of the command table, by full name. A container that does nothing by itself has no
@@ -185,6 +186,9 @@ func newOperations(config *Config) *operations {
 		}
 		if config.ConstantReply && cmd.decide != nil {
 			cmd.decide = decideConstant
+		}
+		if cmd.fullName == "del" || cmd.fullName == "unlink" {
+			cmd.handler = cmd.loggingDeletions(strings.ToUpper(cmd.fullName))
 		}
 		if cmd.change = changeKinds[row.FullName()]; cmd.change != neverChange {
 			cmd.handler = cmd.staged()
