@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/cellserver/cellserver/command"
@@ -17,17 +18,20 @@ func isLimiting(cmd *command.Command) bool {
 	switch cmd.FullName() {
 	case "select", "multi", "exec", "watch", "script|load", "eval", "eval_ro", "evalsha", "evalsha_ro", "cl.probe", "cl.pprobe", "cl.mprobe":
 		return true
-	case "restore", "restore-asking", "migrate": // with these, operators move keys
+	case "dump", "restore", "restore-asking", "migrate": // with these, operators move keys
+		return false
+	case "type", "cl.inspect", "cl.usage": // with these, and with OBJECT and MEMORY, tools examine keys
 		return false
 	}
-	return cmd.Has(command.Write) && cmd.HasKeys()
+	isRead := cmd.Has(command.ReadOnly) && cmd.Container == ""
+	return cmd.HasKeys() && (isRead || cmd.Has(command.Write))
 }
 
 // limitingNames has the names that are limiting commands even where the server does not know them: it
 // lacks some of Redis's, and rename-command can remove its own.
 var limitingNames = func() map[string]bool {
 	names := map[string]bool{}
-	for _, name := range keycmd.MissingWrites() {
+	for _, name := range slices.Concat(keycmd.MissingWrites(), keycmd.MissingReads()) {
 		names[name] = true
 	}
 	for _, cmd := range command.All() {
@@ -42,6 +46,7 @@ type errorSource uint8
 const (
 	fromServer       errorSource = iota
 	fromRedirection              // EXEC, after one of its commands was redirected
+	fromHealthCheck              // the server, to a command that no limiter has sent
 	fromScript                   // which returned it, as some limiters do to refuse a call
 	fromFailedScript             // which raised it, or got an error from a command
 )
@@ -86,7 +91,9 @@ func (c *conn) noteRejection(cmd *operation, err error) {
 	if cmd == nil {
 		return
 	}
-	if err != errNoAuth { // no call succeeds without a login, so there is no share to find
+	if cmd.Name == "get" && err == cmd.errArity { // no limiter sends that, but a health check's "GET / HTTP/1.0" is one
+		c.errorSource = fromHealthCheck
+	} else if err != errNoAuth { // no call succeeds without a login, so there is no share to find
 		c.noteCalls(cmd, 1)
 	}
 	noteError(c, cmd, nil, err.Error())
@@ -112,13 +119,27 @@ func noteError[Text string | []byte](c *conn, cmd *operation, words [][]byte, re
 		if c.multi != nil {
 			c.multi.isRedirected = true
 		}
-	case cmd.isLimiting && source != fromRedirection:
+	case isNodeTraffic(cmd, key.Code):
+		return
+	case cmd.isLimiting && source == fromServer:
 		key.Weight = health.Failure
 	}
 	if s := c.loop.server; s.config().TestMode && cmd.isDecision() && !c.console {
 		s.rejectedCalls.Add(strings.TrimSuffix(string(reply), "\r\n"))
 	}
 	c.countError(key, func() health.Error { return describeError(cmd, words, key, source, string(reply)) })
+}
+
+// isNodeTraffic reports whether an error is one that nodes get from each other in every restart or
+// failover. A node that keeps getting it reports its own problem, such as link_down.
+func isNodeTraffic(cmd *operation, code string) bool {
+	switch cmd.fullName {
+	case "ping": // a replica sends it before it logs in, as health checks do
+		return code == "NOAUTH" || code == "LOADING" || code == "MASTERDOWN"
+	case "psync", "replconf", "cluster|bus":
+		return code != "NOAUTH" && code != "NOPERM"
+	}
+	return false
 }
 
 // isDecision reports whether a command is one of those on limits that an application calls.

@@ -40,9 +40,15 @@ func TestWhichErrorsAreAProblem(t *testing.T) {
 			{master, nobody, "GET / HTTP/1.0", "", "GET with ERR"},
 			{master, nobody, "OPTIONS / HTTP/1.0", "", "unknown command before a login"},
 			{master, nobody, "HELLO 3", "", "HELLO with NOAUTH"},
+			{master, nobody, "PING", "", ""},
+			{master, shop, "TYPE a; MEMORY USAGE a; OBJECT ENCODING a; DUMP a; CL.USAGE a; SCAN 0", "", "TYPE with NOPERM"},
+			{master, app, "PFCOUNT a; XINFO STREAM a", "", `unknown command "pfcount"`},
+			{replica, app, "GET a", "", "MOVED"},
+			{replica, admin, "CLUSTER BUS RELAY nobody; REPLCONF nothing 1", "", ""},
+			{master, shop, "PSYNC ? -1", "", "PSYNC with NOPERM"},
 			{master, app, "CL.THROTTLE a x 1 1", "", "5 of 1,005 failed"},
 			{master, app, "CL.THROTTLE a", "", "5 of 1,005 failed"},
-			{master, app, "MULTI; HGET a b; EXEC", "", "5 of 1,005 failed"},
+			{master, app, "MULTI; NOTHING a b; EXEC", "", "5 of 1,005 failed"},
 			{replica, app, "CL.THROTTLE a 1 1 1", "", "MOVED"},
 			{replica, app, "MULTI; INCR a; EXEC", "", "MOVED"},
 			{master, app, "EVAL return{err='limit_exceeded'} 0", "", "that the script returns"},
@@ -55,12 +61,19 @@ func TestWhichErrorsAreAProblem(t *testing.T) {
 			{master, app, "CL.PTHROTTLE a x 1 1", "errors", "CL.PTHROTTLE"},
 			{master, app, "CL.THROTLE a 1 1 1", "errors", `"cl.throtle"`},
 			{master, app, "ZADD a 1 b", "errors", "no sorted sets"},
+			{master, app, "HMGET a b c", "errors", "no hashes"},
+			{master, app, "ZCARD a", "errors", "no sorted sets"},
+			{master, app, "GETBIT a 1", "errors", `"getbit"`},
+			{master, shop, "GET b", "errors", "+get"},
+			{master, shop, "PTTL a", "errors", "+pttl"},
+			{master, app, "MGET a b", "errors", "CROSSSLOT"},
+			{master, nobody, "GET a", "login", "NOAUTH"},
 			{master, app, "XADD a * b c", "errors", `"xadd"`},
 			{master, app, "SELECT 1", "errors", "standalone-port"},
 			{master, app, "EVAL return(1) 2 a", "errors", "Number of keys"},
 			{master, app, "EVAL error('limit_exceeded') 0", "errors", "a script's error"},
 			{master, app, "EVAL return(redis.pcall('HGET','a','b')) 0", "errors", "a script's error"},
-			{master, admin, "MULTI; HGET a b; EXEC", "errors", "EXECABORT"},
+			{master, admin, "MULTI; NOTHING a b; EXEC", "errors", "EXECABORT"},
 			{master, app, "EVALSHA " + shaOf("return(2)") + " 0", "errors", "No client loads this script"},
 			{master, nobody, "AUTH shop wrong", "login", `user "shop"`},
 			{master, nobody, "HELLO 3 AUTH hunter2 x", "login", "does not exist"},
@@ -83,7 +96,8 @@ func TestWhichErrorsAreAProblem(t *testing.T) {
 				}
 			}
 			time.Sleep(2 * time.Second)
-			if kinds, texts := healthOf(row.on.server()); kinds != row.kind || !strings.Contains(texts, row.text) || strings.Contains(texts, "hunter2") {
+			if kinds, texts := healthOf(row.on.server()); kinds != row.kind || !strings.Contains(texts, row.text) ||
+				row.text == "" && texts != "[] []" || strings.Contains(texts, "hunter2") {
 				t.Errorf("%q gives %q with %s, want %q with %q", row.commands, kinds, texts, row.kind, row.text)
 			}
 			works.Close()
@@ -93,6 +107,54 @@ func TestWhichErrorsAreAProblem(t *testing.T) {
 }
 
 const transactionOfOneCall = multiCommand + "*5\r\n$11\r\nCL.THROTTLE\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n1\r\n" + execCommand
+
+func TestFailedReadsCountAmongThoseThatWork(t *testing.T) {
+	parallel(t)
+	s := startServer(t, nil)
+	c := dial(t, s)
+	c.expect("ACL SETUSER shop on >x ~a +get", "OK")
+	c.expect("AUTH shop x", "OK")
+	for range 400 {
+		c.run("GET a")
+	}
+	for range 4 {
+		c.run("GET b")
+	}
+	if kinds, texts := healthOf(s); kinds != "" || !strings.Contains(texts, "4 of 404 failed") {
+		t.Errorf("got %q with %s, want only a note", kinds, texts)
+	}
+}
+
+// TestNodesCauseNoNotes: what nodes answer each other in a failover or a restart is nobody's mistake.
+func TestNodesCauseNoNotes(t *testing.T) {
+	parallel(t)
+	onTestCluster(t, "with a password", 3, withSharedPassword, func(t *testing.T, c *testCluster) {
+		expectNothing := func(after string) {
+			c.awaitAllUp()
+			time.Sleep(3 * testTimeout)
+			for _, n := range c.nodes {
+				if kinds, texts := healthOf(n.server()); kinds != "" || texts != "[] []" {
+					t.Errorf("after %s, %s has %q with %s", after, n, kinds, texts)
+				}
+			}
+		}
+		for _, n := range c.nodes {
+			n.kill()
+			time.Sleep(3 * testTimeout)
+			n.start()
+			expectNothing("a crash of " + n.name)
+			c.stop(n)
+			n.start()
+			expectNothing("a restart of " + n.name)
+			c.stop(c.nodes...)
+			for _, n := range c.nodes {
+				n.start()
+				time.Sleep(time.Second)
+			}
+			expectNothing("a restart of all")
+		}
+	})
+}
 
 func TestFailedLoginsCountAmongThoseOfTheirUser(t *testing.T) {
 	parallel(t)

@@ -52,6 +52,11 @@ func TestReplicasCompareDigests(t *testing.T) {
 	follows(t, lacking, address(master))
 	c.expect("ACL SETUSER default nopass", "OK")
 
+	other.compareDigests()
+	if kinds, _ := healthOf(other); strings.Contains(kinds, "policies_differ") {
+		t.Error("a difference is a problem before it has lasted")
+	}
+
 	// A connection that is no replica gets an answer, and does not count.
 	c.expect("REPLCONF listening-port 1 capa policies:abc", "policies:"+master.policies.Digest())
 	master.clock.NotBefore(master.clock.Now() + int64(drift.Grace))
@@ -62,6 +67,9 @@ func TestReplicasCompareDigests(t *testing.T) {
 	expectReplies(t, dial(t, lacking), "INFO policies => *policy_differing_nodes:1*")
 	if !strings.Contains(get200(t, lacking, "/metrics"), "\ncellserver_policy_differing_nodes 1\n") {
 		t.Error("the server without a file lacks the metric")
+	}
+	if kinds, _ := healthOf(lacking); !strings.Contains(kinds, "policies_differ") {
+		t.Errorf("a lasting difference gives the problems %q", kinds)
 	}
 	get200(t, lacking, "/readyz")
 

@@ -29,18 +29,17 @@ func (s *Server) obstacles() (found []string) {
 	}
 	add(s.lacksReplicas(s.clock.Now()), "changes are refused: too few replicas follow")
 	add(s.isOutOfMemory(), "calls get OOM: the server is over maxmemory and cannot evict enough")
-	const noCopy = "no copy of the master's keys yet"
 	status := s.status()
 	master := status.link
 	if master != nil && !master.IsUp() {
 		// After a failover the link is new, but the keys are still those of the same shard.
 		hasSynced := master.DownSince() >= 0 || status.IsCopy(s.clock.Uptime(), s.conditionOf(master), math.MaxInt64)
-		add(!hasSynced, noCopy)
+		add(!hasSynced, "%s", s.describeUnsynced())
 		add(!s.config().ReplicaServeStaleData && !s.config().HasStandalonePort(), "the master can't be reached")
 	}
 	if s.member != nil {
 		add(!s.mayDecide() && !s.relaysThroughElection(), "calls get CLUSTERDOWN: no leader of the cluster has confirmed lately that this node may decide")
-		add(master == nil && s.isToFollow(), noCopy)
+		add(master == nil && s.isToFollow(), "%s", s.describeUnsynced())
 	}
 	if err := s.standalone.relay.Obstacle(); err != nil {
 		add(true, "standalone-port cannot take clients to the master: %v", err)
@@ -50,6 +49,15 @@ func (s *Server) obstacles() (found []string) {
 		add(reason != "", "%s", reason)
 	}
 	return found
+}
+
+// describeUnsynced tells a replica that has loaded keys from an empty one. While the master is down, those
+// keys may be the only ones left.
+func (s *Server) describeUnsynced() string {
+	if s.hasKeys() {
+		return "it has keys, but cannot tell whether they are current until it has synced with its master"
+	}
+	return "no copy of the master's keys yet"
 }
 
 // relaysThroughElection reports whether a replica's lease has ended so recently that a new leader may be

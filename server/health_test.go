@@ -64,3 +64,20 @@ func TestReadinessWhenFull(t *testing.T) {
 		t.Error("nothing was evicted")
 	}
 }
+
+// TestRestartedReplicaSaysThatItHasKeys: while the master is down, nobody must take its files for worthless.
+func TestRestartedReplicaSaysThatItHasKeys(t *testing.T) {
+	parallel(t)
+	onTestCluster(t, "alone", 3, nil, func(t *testing.T, c *testCluster) {
+		expectCall(c.nodes[0].dial(), 1)
+		time.Sleep(time.Second)
+		for _, n := range c.nodes {
+			n.kill()
+		}
+		c.nodes[1].start()
+		time.Sleep(testTimeout)
+		if got := strings.Join(c.nodes[1].server().obstacles(), "; "); !strings.Contains(got, "it has keys") || strings.Contains(got, "no copy") {
+			t.Errorf("it is not ready because %s", got)
+		}
+	})
+}

@@ -22,7 +22,7 @@ func (s *Server) healthState() health.State {
 	t := s.stats.Collect()
 	state := health.State{
 		Clients: s.clients(), Counters: s.errorCounters(t),
-		Kinds: s.problemKinds(t), RetiredPasswords: s.passwords.Retired(), Policies: s.policies.Drift.Own(),
+		Kinds: s.problemKinds(t), RetiredPasswords: s.passwords.Retired(),
 	}
 	if view := s.view.Load(); view != nil {
 		state.IsMaster, state.Failover, state.Peers = view.Census.Own > 0, health.ByCluster, s.clusterPeers(view)
@@ -61,6 +61,7 @@ func (s *Server) problemKinds(t *stats.Totals) (kinds []string) {
 	add("eviction", isFull && t.Engine.Evicted > 0)
 	add("clients", float64(s.clients()) > problem.NearlyFull*float64(c.MaxClients))
 	add("policy_file", s.policies.Status().LoadFailed)
+	add("policies_differ", len(s.policies.Drift.Differing()) > 0)
 	add("clock", s.clock.Offset().Abs().Milliseconds() > problem.MaxClockOffsetMillis)
 	if view := s.view.Load(); view != nil {
 		add("slots", view.Census.Served < slot.Count)

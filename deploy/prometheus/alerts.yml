@@ -38,7 +38,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} runs, and does not answer calls as configured"
-          why: It is still loading, can't save, is out of memory, lacks replicas, has no copy of its master's keys or is cut off from its master or cluster.
+          why: It is still loading, can't save, is out of memory, lacks replicas, has not synced with its master or is cut off from its master or cluster.
           todo: The path /readyz on the metrics port names the reason.
 
       # A script that caused a failover ends seconds later, so the counter catches what a scrape would miss.
@@ -111,7 +111,7 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }} refuses a client's commands: {{ $labels.reason }}"
-          why: That is harmless for a monitor. A limiter whose reads are refused may let every request pass.
+          why: That is harmless for a monitor. If a limiter depends on the command, CellserverCallsFail fires too.
           todo: Search the log for "Refused the client". Each line names the client and the remedy.
 
       - alert: CellserverRefusesChanges

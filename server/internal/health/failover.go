@@ -169,9 +169,6 @@ func kindsOfGroup(own *profile, peers []peer) (kinds []string) {
 		if p.profile == nil {
 			continue
 		}
-		if p.Policies != "" && p.Policies != own.Policies {
-			kinds = append(kinds, "policies_differ")
-		}
 		if p.ListedNodes > 0 {
 			listed = min(listed, p.ListedNodes)
 		}

@@ -21,8 +21,7 @@ type profile struct {
 	NeverTakesOver bool
 	NeedsReplicas  int // to accept calls as a master
 	MaxClients     int
-	ListedNodes    int    // in cluster-nodes
-	Policies       string // their digest
+	ListedNodes    int // in cluster-nodes
 	Settings       map[string]string
 	Users          map[string]user // those that are on
 }

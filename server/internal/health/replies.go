@@ -67,9 +67,6 @@ func ErrorOfReply(command, code, reply string) Error {
 	switch code {
 	case "NOAUTH":
 		e.Kind = "login"
-		if command == "ping" {
-			e.What += ", which is usual for health checks and replicas,"
-		}
 	case Moved:
 		e.What += ", which only a cluster client follows,"
 	}

@@ -51,7 +51,7 @@ func (r *Report) addErrors(all []finding, now time.Duration, hidesNames bool) {
 }
 
 // isPassing reports whether errors are too few even for a note. An unknown command may be a password that
-// somebody has typed, and each replica gets a NOAUTH for its first PING.
+// somebody has typed, and some clients send their first command before they log in.
 func (f *finding) isPassing() bool {
 	return f.Weight == Note && f.total < minFailures && (f.Code == UnknownCommand || f.Code == "NOAUTH")
 }

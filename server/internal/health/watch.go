@@ -72,7 +72,6 @@ type State struct {
 	Failover Failover
 	Peers    []Peer
 	Clients  int
-	Policies string // their digest
 
 	Counters []Counter
 
@@ -113,8 +112,8 @@ func (w *Watch) evaluateState(state *State) (r Report, own *profile, peers []pee
 		Version: version.Number, IsDeciding: true,
 		NeverTakesOver: c.ReplicaPriority == 0 || c.ClusterEnabled && c.ClusterReplicaNoFailover,
 		NeedsReplicas:  c.SyncReplicas, MaxClients: c.MaxClients,
-		Policies: state.Policies, ListedNodes: len(strings.Fields(c.ClusterNodes)),
-		Settings: describeSettings(c, !w.Users.Default().HasNoPassword()),
+		ListedNodes: len(strings.Fields(c.ClusterNodes)),
+		Settings:    describeSettings(c, !w.Users.Default().HasNoPassword()),
 	}
 	if c.MinReplicasMaxLagSeconds > 0 {
 		own.NeedsReplicas = max(c.SyncReplicas, c.MinReplicasToWrite)

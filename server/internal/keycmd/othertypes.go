@@ -45,6 +45,18 @@ func MissingWrites() []string {
 	return names
 }
 
+// MissingReads returns the commands of Redis 8 that cellserver lacks, and with which a limiter may read a
+// key. PFCOUNT is not among them, because monitors try it on every string to find out what that is.
+func MissingReads() []string {
+	names := strings.Fields(`
+		bitcount bitfield_ro bitpos getbit
+		xlen xrange xread xrevrange`)
+	for _, t := range otherTypes {
+		names = append(names, t.reads...)
+	}
+	return names
+}
+
 // WithAdvice adds to the error for an unknown command what to use instead, if Redis has a command of
 // that name on hashes, sorted sets, lists or sets. The error begins as before, for programs that
 // match on it.

@@ -140,3 +140,43 @@ func TestEvictedKeysAreNamed(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestNodeThatHasLostItsDiskHasNoRole(t *testing.T) {
+	empty, err := remote.ParseMembers("x :1 myself,master - 0 0 0 -", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	roles := func(g group) (all []string) {
+		for _, row := range newReport(g, nil, nil).Nodes {
+			all = append(all, row.Role)
+		}
+		return all
+	}
+	g := threeNodes(t, [3]string{})
+	g[1].view, g[2].view = empty, empty
+	if got := fmt.Sprint(roles(g)); got != "[master none none]" {
+		t.Errorf("the survivor shows the roles %s", got)
+	}
+	g[1].member = empty[0]
+	if got := fmt.Sprint(roles(g[1:2])); got != "[none]" {
+		t.Errorf("an empty node shows its own role as %s", got)
+	}
+}
+
+func TestPolicyFilesMayDifferDuringAReload(t *testing.T) {
+	for _, row := range []struct {
+		differFor, readings int
+		isWell              bool
+	}{{0, 1, true}, {1, 2, true}, {2, 3, true}, {3, 3, false}} {
+		g, readings := threeNodes(t, [3]string{}), 0
+		g.observe(func(group) {
+			g[1].info["policy_digest"] = ""
+			if readings++; readings <= row.differFor {
+				g[1].info["policy_digest"] = "12"
+			}
+		})
+		if r := newReport(g, nil, nil); r.Well != row.isWell || readings != row.readings {
+			t.Errorf("%+v: %d readings find %v", row, readings, r.Problems)
+		}
+	}
+}

@@ -40,6 +40,22 @@ func (n *node) isReplica() bool {
 }
 func (n *node) isCellserver() bool { return n.info["cellserver_version"] != "" }
 
+// role returns what the node does for the group. A node that is in no cluster, or in another, has none,
+// although its INFO calls it a master.
+func (n *node) role() string {
+	isReplaced := n.answers() && !n.survives()
+	hasNotJoined := len(n.view) == 1 && n.self().Slots == 0
+	switch {
+	case isReplaced, hasNotJoined:
+		return "none"
+	case n.isReplica():
+		return "replica"
+	case n.answers(), n.isMember():
+		return "master"
+	}
+	return "unknown"
+}
+
 // isLoneMaster reports whether the node answers as a master outside a cluster.
 func (n *node) isLoneMaster() bool { return n.answers() && !n.isMember() && !n.isReplica() }
 

@@ -25,7 +25,7 @@ type report struct {
 type row struct {
 	Address  string `json:"address"`
 	ID       string `json:"id,omitempty"`
-	Role     string `json:"role"` // master, replica or unknown
+	Role     string `json:"role"` // master, replica, none or unknown
 	Slots    int    `json:"slots,omitempty"`
 	Error    string `json:"error,omitempty"`
 	*figures        // nil with an Error
@@ -72,12 +72,7 @@ func newReport(nodes, outsiders group, quorums []error) report {
 }
 
 func (g group) rowOf(n *node) row {
-	r := row{Address: cmp.Or(n.member.Address, n.address), ID: n.member.ID, Role: "unknown", Slots: n.member.Slots, name: n.name}
-	if n.isReplica() {
-		r.Role = "replica"
-	} else if n.answers() || n.isMember() {
-		r.Role = "master"
-	}
+	r := row{Address: cmp.Or(n.member.Address, n.address), ID: n.member.ID, Role: n.role(), Slots: n.member.Slots, name: n.name}
 	if !n.answers() {
 		r.Error = n.err.Error()
 		return r

@@ -43,14 +43,14 @@ func run(call *cli.Call) error {
 		return err
 	}
 	nodes, outsiders := discover(session, seeds)
-	if answering := nodes.where((*node).answers); len(answering) > 0 {
+	nodes.observe(func(answering group) {
 		time.Sleep(sampleTime)
 		var all sync.WaitGroup
 		for _, n := range answering {
 			all.Go(func() { n.read(session) })
 		}
 		all.Wait()
-	}
+	})
 	r := newReport(nodes, outsiders, session.AskQuorum())
 	if call.Has("nodes-only") {
 		r.keepProblemsOfNodes()
@@ -59,4 +59,20 @@ func run(call *cli.Call) error {
 		return err
 	}
 	return cli.ErrReported
+}
+
+// reloadReadings is how many more readings different policy files get. Nodes that read the same file
+// reload it within a second of each other.
+const reloadReadings = 2
+
+// observe takes the second reading, and further ones while the nodes may be in the middle of a reload.
+func (g group) observe(readAgain func(answering group)) {
+	for range 1 + reloadReadings {
+		if answering := g.where((*node).answers); len(answering) > 0 {
+			readAgain(answering)
+		}
+		if g.checkPolicies() == nil {
+			return
+		}
+	}
 }
