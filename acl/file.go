@@ -86,8 +86,10 @@ func (s *Store) parseFile(path, content string) (map[string]*profile, error) {
 		if len(line.Text) > textfile.MaxLineBytes {
 			return nil, fmt.Errorf("Error loading ACLs, reading file '%s', line %d: %w", path, line.Number, textfile.ErrLongLine)
 		}
-		name, _, _ := s.splitLine(line.Trimmed())
-		hasDefault = hasDefault || name == DefaultUser
+		if strings.Contains(line.Text, DefaultUser) { // which spares most lines their splitting
+			name, _, _ := s.splitLine(line.Trimmed())
+			hasDefault = hasDefault || name == DefaultUser
+		}
 	}
 	for line := range linesOf(content) {
 		if line.Trimmed() == "" || isComment(line.Trimmed()) {
