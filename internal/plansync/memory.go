@@ -1,10 +1,8 @@
 package plansync
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 
 	"github.com/cellserver/cellserver/internal/cgroup"
@@ -64,13 +62,15 @@ type guard struct {
 	// start is the headroom before the sync took any of it.
 	start cgroup.Headroom
 	file  volume
-	steps int
+	// maxFile is maxRows and maxUsedBytes, which hold without a control group too.
+	maxFile volume
+	steps   int
 	// keptBytes is the estimate for the rows that are in memory, and not only counted.
 	keptBytes int64
 }
 
 func newGuard(root fs.FS) *guard {
-	g := &guard{root: root}
+	g := &guard{root: root, maxFile: volume{maxRows, maxUsedBytes}}
 	g.start = g.headroom()
 	return g
 }
@@ -137,30 +137,3 @@ func (g *guard) advice(h cgroup.Headroom) string {
 
 // mebibytes rounds up.
 func mebibytes(bytes int64) int64 { return (bytes + 1<<20 - 1) >> 20 }
-
-// A rowLimiter is a reader that fails before one row outgrows the memory, as it may after an
-// unclosed quote or in a file without line ends.
-type rowLimiter struct {
-	text       io.Reader
-	guard      *guard
-	separators string
-
-	lastLine     int   // of the row before
-	bytes, cells int64 // read since that row
-}
-
-func (l *rowLimiter) startRowAfter(line int) { l.lastLine, l.bytes, l.cells = line, 0, 0 }
-
-func (l *rowLimiter) Read(p []byte) (int, error) {
-	need := l.bytes*copiesOfRow + l.cells*cellBytes
-	if l.bytes > longRowBytes && need+l.guard.keptBytes > l.guard.start.SpareBytes() {
-		return 0, shortage{fmt.Errorf("a row at or after line %d needs more memory than the container can spare, at least %d MiB: "+
-			"look for an unclosed quote, or run the sync in a larger container", l.lastLine+1, mebibytes(need))}
-	}
-	n, err := l.text.Read(p)
-	l.bytes += int64(n)
-	for _, separator := range l.separators {
-		l.cells += int64(bytes.Count(p[:n], []byte(string(separator))))
-	}
-	return n, err
-}

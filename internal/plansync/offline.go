@@ -13,8 +13,8 @@ import (
 func ReadAssignments(content io.Reader, columns Columns, plans []string) (map[string]policy.Assignments, error) {
 	file, g := &source{file: content}, newGuard(nil)
 	t, err := readTable(file, columns, g)
-	if file.end != io.EOF {
-		return nil, file.end
+	if file.failure() != nil {
+		return nil, file.failure()
 	} else if err != nil {
 		return nil, err
 	}

@@ -37,8 +37,8 @@ func (s Sync) Run(content []byte) error { return s.RunFrom(bytes.NewReader(conte
 func (s Sync) RunFrom(content io.Reader) error {
 	file, g := &source{file: content}, newGuard(s.Root)
 	t, err := readTable(file, s.Columns, g)
-	if file.end != io.EOF {
-		return file.end
+	if file.failure() != nil {
+		return file.failure()
 	} else if err != nil {
 		return s.reject(err)
 	}

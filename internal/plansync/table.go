@@ -17,6 +17,9 @@ const maxTitleLines = 100
 // maxHeaderBytes is how far the search reads beyond those lines, for a header with line breaks in its cells.
 const maxHeaderBytes = 32 << 10
 
+// maxStartBytes ends the search among long lines, each of which it reads several times.
+const maxStartBytes = 1 << 20
+
 // A row is a record of the file, with its cells trimmed.
 type row struct {
 	line  int
@@ -55,7 +58,7 @@ var separatorLine = regexp.MustCompile(`(?i)^"?sep=([^"\n])`)
 // jsonStart matches an object, or an array of objects or arrays, but no title in brackets.
 var jsonStart = regexp.MustCompile(`^\s*((\[\s*)?\{\s*"[^"]*"\s*:|\[\s*\[\s*"|\[\s*\]\s*$)`)
 
-// readTable reads a file to its end. A fault of the encoding comes first, since it explains any other.
+// readTable reads a file to its end, or to a fault. A fault of the encoding comes first, since it explains any other.
 func readTable(file *source, given Columns, g *guard) (*table, error) {
 	text := newDecoder(file)
 	t, err := findTable(&rowLimiter{text: text, guard: g, separators: ",;\t|"}, given)
@@ -73,7 +76,7 @@ func readStart(text io.Reader) (string, error) {
 		n, err := start.ReadFrom(io.LimitReader(text, maxHeaderBytes))
 		if err != nil {
 			return "", err
-		} else if n == 0 || lines > maxTitleLines {
+		} else if n == 0 || lines > maxTitleLines || start.Len() >= maxStartBytes {
 			return start.String(), nil
 		}
 		lines += bytes.Count(start.Bytes()[start.Len()-int(n):], []byte("\n"))
@@ -99,7 +102,7 @@ func findTable(in *rowLimiter, given Columns) (*table, error) {
 			for _, separator := range in.separators {
 				if cells, _ := newReader(strings.NewReader(rest), separator).Read(); rest[0] != '\n' && isHeader(trimAll(cells)) {
 					in.text, in.separators = io.MultiReader(strings.NewReader(rest), in.text), string(separator)
-					in.startRowAfter(line - 1)
+					in.restartAfter(line - 1)
 					return split(text[:len(text)-len(rest)], in, line, separator, given)
 				}
 			}
@@ -115,27 +118,29 @@ func split(title string, body *rowLimiter, headerLine int, separator rune, given
 	t, g := &table{}, body.guard
 	loose := newReader(strings.NewReader(title), separator)
 	loose.LazyQuotes = true // with which no text is an error
-	readRows(loose, 1, func(r row) {
+	readRows(loose, 1, func(r row) error {
 		if !isEmpty(r.cells) {
 			t.above = append(t.above, r)
 		}
+		return nil
 	})
-	var headerFault error
-	err := readRows(newReader(body, separator), headerLine, func(r row) {
-		body.startRowAfter(r.line)
+	rows := newReader(body, separator)
+	err := readRows(rows, headerLine, func(r row) error {
+		body.startRowAfter(r.line, rows.InputOffset())
 		switch {
-		case isEmpty(r.cells) || headerFault != nil:
+		case isEmpty(r.cells):
 		case t.header.cells == nil:
-			headerFault = t.setHeader(r, given)
+			if err := t.setHeader(r, given); err != nil {
+				return faultAt(headerLine, "%v", err)
+			}
 		default:
 			t.add(r, g)
 		}
+		return g.checkFileSize(r.line)
 	})
 	switch {
 	case err != nil:
 		return nil, err
-	case headerFault != nil:
-		return nil, faultAt(headerLine, "%v", headerFault)
 	case int64(t.rows.count) < g.file.rows:
 		return nil, g.refuseFile()
 	}
@@ -180,7 +185,7 @@ func newReader(text io.Reader, separator rune) *csv.Reader {
 	return r
 }
 
-func readRows(r *csv.Reader, firstLine int, visit func(row)) error {
+func readRows(r *csv.Reader, firstLine int, visit func(row) error) error {
 	for {
 		cells, err := r.Read()
 		if err == io.EOF {
@@ -192,7 +197,9 @@ func readRows(r *csv.Reader, firstLine int, visit func(row)) error {
 			return err
 		}
 		line, _ := r.FieldPos(0)
-		visit(row{firstLine + line - 1, trimAll(cells)})
+		if err := visit(row{firstLine + line - 1, trimAll(cells)}); err != nil {
+			return err
+		}
 	}
 }
 

@@ -30,6 +30,14 @@ func (s *source) Read(p []byte) (n int, err error) {
 	return n, s.end
 }
 
+// failure returns the error of a read that has failed, or nil.
+func (s *source) failure() error {
+	if s.end == io.EOF {
+		return nil
+	}
+	return s.end
+}
+
 // A decoder reads a file in UTF-8 or UTF-16 as UTF-8, with LF for every line end and no byte order marks.
 // Bytes of another encoding, such as Windows-1252, stay, since they do no harm in a column that is ignored.
 // The text ends early at a fault, which finish returns.
@@ -69,7 +77,8 @@ func (d *decoder) skip(text string) bool {
 func (d *decoder) Read(p []byte) (int, error) {
 	for n := range p {
 		b, err := d.in.ReadByte()
-		if d.zeroLine != 0 && (err != nil || b == '\r' || b == '\n') && d.fault == nil {
+		hasLineStart := err != nil || b == '\r' || b == '\n' || len(d.lineStart) == maxLineStartBytes
+		if d.zeroLine != 0 && hasLineStart && d.fault == nil {
 			d.fault = faultAt(d.zeroLine, "%s is neither UTF-8 nor UTF-16: %s", quote(strings.TrimSpace(string(d.lineStart))), saveAsUTF8)
 		}
 		switch {
@@ -92,11 +101,14 @@ func (d *decoder) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// finish reads the rest of the file, and returns what is wrong with its encoding.
+// maxBytesAfterFault is how far a file is read beyond a fault, in search of its cause in the encoding.
+const maxBytesAfterFault = 4 << 20
+
+// finish returns what is wrong with the encoding, up to the file's end or some way beyond a fault.
 func (d *decoder) finish() error {
-	io.Copy(io.Discard, d)
-	io.Copy(io.Discard, d.source)
-	if d.source.bytes%d.unitBytes != 0 {
+	io.CopyN(io.Discard, d, maxBytesAfterFault)
+	io.CopyN(io.Discard, d.source, maxBytesAfterFault)
+	if d.source.end == io.EOF && d.source.bytes%d.unitBytes != 0 {
 		return errors.New("the file ends in the middle of a UTF-16 character: export it again")
 	}
 	return d.fault
