@@ -15,6 +15,13 @@ import (
 // MaxLineBytes is the longest line that is read, without its LF. Web servers allow 8 KiB for a header.
 const MaxLineBytes = 64 << 10
 
+// maxSkippedBytes is the longest line that is skipped, with its end and the NULs before it. An input with more is a
+// device or a disk image, and may have no end.
+const maxSkippedBytes = 1 << 30
+
+var errNoLineEnd = fmt.Errorf("found no line end within the maximum of %d GiB: if this is a log with zero bytes in it, "+
+	`pass it through tr -d '\0'`, maxSkippedBytes>>30)
+
 // A lineReader reads lines in a buffer of fixed size.
 type lineReader struct {
 	in             io.Reader
@@ -22,6 +29,7 @@ type lineReader struct {
 	buffer, unread []byte
 	end            byte  // of a line, or '}' if each object of a JSON document counts as one
 	number         int64 // of the last line read
+	skipped        int64 // bytes of the next line that are no longer in the buffer
 }
 
 // A stickyReader repeats its first error, which a Peek would otherwise use up.
@@ -71,10 +79,11 @@ func newLineReader(content io.Reader, buffer []byte) (*lineReader, error) {
 }
 
 // fill reads until the buffer is full. It drops the NULs before a line, of which logrotate's
-// copytruncate can leave gigabytes.
+// copytruncate can leave many.
 func (r *lineReader) fill() {
 	for r.err == nil {
-		size := copy(r.buffer, bytes.TrimLeft(r.unread, "\x00"))
+		r.skip(leadingNULs(r.unread))
+		size := copy(r.buffer, r.unread)
 		for n := 0; size < len(r.buffer) && r.err == nil; size += n {
 			n, r.err = r.in.Read(r.buffer[size:])
 		}
@@ -85,11 +94,27 @@ func (r *lineReader) fill() {
 	}
 }
 
+// skip drops unread bytes of the next line. It ends the input if that line has grown too long.
+func (r *lineReader) skip(bytes int) {
+	r.unread, r.skipped = r.unread[bytes:], r.skipped+int64(bytes)
+	if r.skipped > maxSkippedBytes {
+		r.unread, r.err = nil, errNoLineEnd
+	}
+}
+
+func leadingNULs(text []byte) int {
+	if len(text) > 0 && text[0] == 0 && bytes.Count(text, []byte{0}) == len(text) { // many times as fast as TrimLeft
+		return len(text)
+	}
+	return len(text) - len(bytes.TrimLeft(text, "\x00"))
+}
+
 // preview returns a reader of the next lines that fit the buffer, which r will read too. It can be
 // copied, and its lines are valid until r is used again.
 func (r *lineReader) preview() lineReader {
 	r.fill()
 	p := *r
+	p.skipped = 0 // a survey ends only at EOF
 	if p.err != io.EOF {
 		p.unread, p.err = p.unread[:bytes.LastIndexByte(p.unread, p.end)+1], io.EOF
 	}
@@ -106,10 +131,15 @@ func (r *lineReader) next() ([]byte, error) {
 		r.fill()
 		object = objectScanner{}
 		for size = r.measure(&object); size == 0 && r.err == nil; size = r.measure(&object) {
-			r.unread, isLong = nil, true
+			isLong = true
+			r.skip(len(r.unread))
 			r.fill()
 		}
 	}
+	if r.err == errNoLineEnd || r.skipped+int64(size) > maxSkippedBytes {
+		return nil, errNoLineEnd
+	}
+	r.skipped = 0
 	if size == 0 {
 		if r.err != io.EOF {
 			return nil, fmt.Errorf("the file is cut off or unreadable: %w", r.err)

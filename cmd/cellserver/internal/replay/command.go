@@ -122,7 +122,13 @@ func (r *replay) readFiles(call *cli.Call) error {
 			return fmt.Errorf("%s is named twice, which would double its calls", name)
 		}
 		seen = append(seen, info)
-		open := func() (io.ReadCloser, error) { return call.Open(path) }
+		open := func() (io.ReadCloser, error) {
+			file, err := call.Open(path)
+			if err == nil && info.Mode().IsRegular() {
+				skipHole(file)
+			}
+			return file, err
+		}
 		inputs = append(inputs, accesslog.Input{Name: name, Open: meter.watch(open, info.Size())})
 	}
 	if err := r.log.Read(inputs, r.add); err != nil || r.spool == nil {
