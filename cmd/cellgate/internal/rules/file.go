@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +18,10 @@ import (
 
 // MaxFileBytes is the size of the largest rule file: room for some 60,000 rules.
 const MaxFileBytes = 8 << 20
+
+// maxYAMLEntries is how many keys and list elements a file may have. The YAML parser has no such bound, and
+// takes about 200 bytes for each key and each value. The largest file of short rules has about 700,000.
+const maxYAMLEntries = 1_000_000
 
 // These bound what aliases can make of a file.
 const (
@@ -43,6 +48,10 @@ func Parse(name string, text []byte) (*File, error) {
 	if len(text) > MaxFileBytes {
 		return nil, fmt.Errorf("%s: the file is larger than %d MiB", name, MaxFileBytes>>20)
 	}
+	if countEntries(text) > maxYAMLEntries {
+		return nil, fmt.Errorf("%s: the file has more than the maximum of %d keys and list elements", name, maxYAMLEntries)
+	}
+	text = markDocumentStart(text)
 	var root *yaml.Node
 	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var document yaml.Node
@@ -60,6 +69,39 @@ func Parse(name string, text []byte) (*File, error) {
 			root = document.Content[0]
 		}
 	}
+}
+
+// countEntries counts a text's keys and list elements by the punctuation that each of them needs, without
+// parsing it. Punctuation in comments and quotes counts too, so the parser makes only a few
+// nodes for each entry that was counted.
+func countEntries(text []byte) (entries int) {
+	isOpen := false // an entry has been counted, and has had no colon yet
+	for i, b := range text {
+		standsAlone := i+1 == len(text) || text[i+1] <= ' ' || text[i+1] > '~'
+		switch {
+		case b == ',', b == '[', b == '{', standsAlone && (b == '-' || b == '?'):
+			entries, isOpen = entries+1, true
+		case b == ':' && standsAlone && isOpen:
+			isOpen = false
+		case b == ':' && standsAlone:
+			entries++
+		}
+	}
+	return entries
+}
+
+// bracketStart matches the start of a document that is all in brackets, as JSON is. Its group is what
+// comes before that line.
+var bracketStart = regexp.MustCompile(`\A(\x{feff}?(?:[ \t]*(?:#[^\r\n]*)?\r?\n)*) *[\[{]`)
+
+// markDocumentStart puts --- before such a document, on the same line. Otherwise the parser keeps all its
+// tokens, in case that a colon follows and makes it a key, and takes four times the memory.
+func markDocumentStart(text []byte) []byte {
+	match := bracketStart.FindSubmatch(text)
+	if match == nil {
+		return text
+	}
+	return slices.Concat(match[1], []byte("--- "), text[len(match[1]):])
 }
 
 func syntaxError(name string, text []byte, err error) error {

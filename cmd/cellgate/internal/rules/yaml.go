@@ -75,10 +75,11 @@ func (r *reader) fields(n *yaml.Node, what string) []field {
 		case f.key.Kind != yaml.ScalarNode:
 			r.fail(f.key, "a key must be text")
 		case f.key.ShortTag() == "!!merge":
+			checked := len(merged)
 			for _, source := range oneOrMany(f.value) {
 				merged = append(merged, r.fields(source, "what << merges")...)
 			}
-			for _, m := range merged {
+			for _, m := range merged[checked:] {
 				if _, earlier := index[m.key.Value]; earlier {
 					r.warn(f.key, "%q beats this <<, but not in envoyproxy/ratelimit; put << first", m.key.Value)
 				}

@@ -8,11 +8,16 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
 	"github.com/cellserver/cellserver/internal/textfile"
 )
 
 // maxEntries bounds the files and directories of one scan, in case a path is / by mistake.
 const maxEntries = 20_000
+
+// maxTotalBytes bounds the files of one scan together, in case a path leads to logs by mistake. It has room for
+// two million rules.
+const maxTotalBytes = 256 << 20
 
 // dataLink leads to the present generation of a ConfigMap's or Secret's volume. The kubelet writes
 // each generation to a directory whose name begins with two dots, swaps this link, and only then
@@ -48,6 +53,7 @@ type scanner struct {
 	ignoreDotFiles bool
 	visited        map[string]bool // by resolved path
 	found          listing
+	bytes          int64 // that would be read of the files found
 }
 
 // scan lists the files under paths without opening any of them.
@@ -66,6 +72,9 @@ func scan(paths []string, ignoreDotFiles bool) listing {
 		}
 		if len(s.visited) > maxEntries {
 			return listing{{name: name, err: fmt.Errorf("more than %d files and directories", maxEntries)}}
+		}
+		if s.bytes > maxTotalBytes {
+			return listing{{name: name, err: fmt.Errorf("the rule files together are larger than %d MiB", maxTotalBytes>>20)}}
 		}
 	}
 	return s.found
@@ -102,6 +111,7 @@ func (s *scanner) visit(name, path string) {
 		s.visitDirectory(name, path)
 	case info.Mode().IsRegular():
 		s.found = append(s.found, entry{name: name, path: path, info: info})
+		s.bytes += min(info.Size(), rules.MaxFileBytes) // a larger file gets an error of its own
 	}
 }
 
