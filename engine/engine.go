@@ -48,6 +48,7 @@ type Engine struct {
 	recorder  Effects         // the sink that Record attached
 
 	suffixes policykey.Suffixes
+	review   review
 	tickets  tickets
 	census   census
 	choice   choice

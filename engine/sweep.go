@@ -21,6 +21,7 @@ type sweptTable interface {
 // system, bit by bit. It reports whether there is more to do at once; only an idle caller should do so.
 func (e *Engine) Sweep(idle bool) (more bool) {
 	e.dropIdleCensus()
+	more = e.continueReview(idle)
 	for db, table := range e.databases {
 		more = more || table.GiveBack() // one table per call is enough
 		if table.Len() > 0 {

@@ -4,4 +4,6 @@
 // old period or override follow from nothing that is still in force. But most keys share a few suffixes,
 // so a server finds them by trying each, and needs an index only for the others. It also remembers the
 // names of their time zones, since one zone can have several.
+//
+// Each edit of a policy file can add suffixes. When there are many, a review drops those that no key has.
 package policykey

@@ -1,5 +1,7 @@
 package policykey
 
+import "strings"
+
 const (
 	// MaxSuffixes is the size from which a set takes no more offers. So many take a few megabytes.
 	MaxSuffixes = 1 << 15
@@ -17,6 +19,9 @@ type Suffixes struct {
 	hasEmpty   bool
 	zones      map[string]bool
 	newZones   []string
+
+	doubted map[string]bool // what the review has not seen in use yet; nil: there is no review
+	kept    int             // suffixes after the last review
 }
 
 // AddKey is Offer without its result.
@@ -32,7 +37,11 @@ func (s *Suffixes) offer(key []byte) (isLeftOut bool) {
 	prefix := Prefix(key)
 	suffix := key[len(prefix):]
 	s.hasEmpty = s.hasEmpty || len(suffix) == 0
-	if prefix == nil || len(suffix) == 0 || len(suffix) > maxSuffixBytes || s.has[string(suffix)] {
+	if prefix == nil || len(suffix) == 0 || len(suffix) > maxSuffixBytes {
+		return false
+	}
+	if s.has[string(suffix)] {
+		s.Confirm(key)
 		return false
 	}
 	policy, _, _, ok := Split(suffix)
@@ -48,14 +57,16 @@ func (s *Suffixes) offer(key []byte) (isLeftOut bool) {
 	return true
 }
 
-// Has reports whether the set has a suffix.
-func (s *Suffixes) Has(suffix string) bool { return s.has[suffix] }
+// Has reports whether the set has a suffix, and will still have it after a review that is under way.
+func (s *Suffixes) Has(suffix string) bool { return s.has[suffix] && !s.doubted[suffix] }
 
 // Add adds a suffix that Split accepts, however many there are. It is for those of the policy file.
 func (s *Suffixes) Add(suffix string) {
 	if s.has[suffix] {
+		delete(s.doubted, suffix)
 		return
 	}
+	suffix = strings.Clone(suffix) // that of a limit shares its memory with the limit's reply
 	s.addZone(zoneOf(suffix))
 	if s.has == nil {
 		s.has, s.byPolicy = map[string]bool{}, map[string][]string{}

@@ -73,6 +73,7 @@ func (w *worker) noteSuffixes(c *Check) {
 	e := w.shard.Engine()
 	if w.noted != c.file {
 		w.noted = c.file
+		e.ReviewSuffixes() // each edit of a rule can leave one behind
 		for _, p := range c.file.Policies {
 			for _, l := range p.Lines() {
 				e.Suffixes().Add(l.KeySuffix)
