@@ -25,7 +25,7 @@ const (
 
 // Load replaces all users by those of an ACL file. Users who are the same as before keep their connections. It returns
 // the users that have changed or are gone: their connections can do nothing more and must be closed. The default user
-// keeps its connections, however it changes; a file that does not define it resets it to its initial state.
+// keeps its connections, however it changes; a file that does not define it resets it to what requirepass makes.
 //
 // An error names the faults of all lines in Redis's words, and nothing has changed then.
 func (s *Store) Load(path string) (replaced []*User, err error) {
@@ -45,6 +45,7 @@ func (s *Store) Load(path string) (replaced []*User, err error) {
 	}
 	if profiles[DefaultUser] == nil {
 		profiles[DefaultUser] = allPowerful(s.catalogue)
+		_ = s.settlePasswords(DefaultUser, profiles[DefaultUser], nil) // only words can be at fault
 	}
 	before := *s.users.Load()
 	users := make(map[string]*User, len(profiles))
@@ -111,6 +112,9 @@ func (s *Store) parseFile(path, content string) (map[string]*profile, error) {
 			fmt.Fprintf(&faults, "WARNING: Duplicate user '%s' found on line %d. ", name, line.Number)
 		default:
 			profiles[name] = s.parseRules(&faults, place, words)
+			if err := s.settlePasswords(name, profiles[name], words); err != nil && faults.Len() == before {
+				fmt.Fprintf(&faults, "%s: %v. ", place, err)
+			}
 		}
 		if invisible := textfile.Invisible(line.Text); invisible != "" && faults.Len() > before {
 			fmt.Fprintf(&faults, "%s has %s. ", place, invisible)
@@ -170,6 +174,7 @@ func (s *Store) Save(path string) error {
 		mode = old.Mode().Perm()
 	}
 	lines := s.List()
+	s.MarkRequirePass(lines)
 	if i := slices.IndexFunc(lines, func(line string) bool { return len(line) > textfile.MaxLineBytes }); i >= 0 {
 		return fmt.Errorf("user %.100s: %w", NameIn(lines[i]), textfile.ErrLongLine)
 	}

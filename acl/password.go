@@ -12,6 +12,9 @@ type passwordHash [sha256.Size]byte
 
 func hashOf(password []byte) passwordHash { return sha256.Sum256(password) }
 
+// Hash returns a password's hash as rules and ACL LIST have it, without the #.
+func Hash(password string) string { return hashOf([]byte(password)).String() }
+
 // parseHash reads a hash in hexadecimal digits, lower case as Redis requires.
 func parseHash(digits string) (hash passwordHash, ok bool) {
 	if len(digits) != 2*len(hash) || strings.ToLower(digits) != digits {

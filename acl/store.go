@@ -28,6 +28,7 @@ type Store struct {
 	changes           atomic.Uint64
 	channelsByDefault bool
 	configured        map[string]bool // those defined by lines of redis.conf
+	requirePass       *passwordHash   // nil: the directive is empty
 
 	saving sync.Mutex // of an ACL file: one at a time
 }
@@ -46,7 +47,7 @@ func NewStore(c *Catalogue) *Store {
 func (s *Store) Clone() *Store {
 	s.changing.Lock()
 	defer s.changing.Unlock()
-	clone := &Store{catalogue: s.catalogue, channelsByDefault: s.channelsByDefault, configured: maps.Clone(s.configured)}
+	clone := &Store{catalogue: s.catalogue, channelsByDefault: s.channelsByDefault, configured: maps.Clone(s.configured), requirePass: s.requirePass}
 	users := make(map[string]*User)
 	for name, user := range *s.users.Load() {
 		users[name] = &User{name: name}
@@ -169,6 +170,9 @@ func (s *Store) define(users map[string]*User, name string, words []string) erro
 	if err := s.applyAll(defined, rules); err != nil {
 		return withoutPasswords(err, words)
 	}
+	if err := s.settlePasswords(name, defined, words); err != nil {
+		return err
+	}
 	s.configured[name] = true
 	s.putUser(users, name, defined)
 	return nil
@@ -235,9 +239,10 @@ func (s *Store) SetDefaultPassword(password string) {
 	s.changing.Lock()
 	defer s.endChange()
 	changed := s.Default().current.Load().clone()
-	changed.passwords, changed.noPassword = nil, true
+	changed.passwords, changed.noPassword, s.requirePass = nil, true, nil
 	if password != "" {
-		changed.addPassword(hashOf([]byte(password)))
+		s.requirePass = new(hashOf([]byte(password)))
+		changed.addPassword(*s.requirePass)
 	}
 	s.Default().put(s.catalogue, changed)
 }

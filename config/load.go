@@ -36,7 +36,7 @@ func (c *Config) Load(args []string, stdin io.Reader) error {
 	}
 	r.warnOfQuotes()
 	r.summarize()
-	return nil
+	return r.checkRequirePass()
 }
 
 // readNamed reads the file of the command line, whose name stays known: CONFIG REWRITE writes it.

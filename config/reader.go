@@ -46,6 +46,8 @@ type reader struct {
 	readBytes  int // of all files
 	invisibles int // lines with an invisible character
 
+	cancelling *Source // of a file's line that has emptied requirepass; nil: none
+
 	stdin     io.Reader
 	fromStdin bool // whether it is to be read
 }
@@ -160,6 +162,9 @@ func (r *reader) apply(line Line) error {
 		}
 		r.config.Renames = append(r.config.Renames, line)
 		return nil
+	case "requirepass":
+		r.noteRequirePass(line)
+		return r.set(name, values)
 	case "sentinel":
 		return errSentinel
 	case "list-max-ziplist-entries", "list-max-ziplist-value", "lua-replicate-commands":

@@ -22,8 +22,7 @@ func CheckConfig(config Config) error {
 	}
 	commands := newOperations(&config)
 	users := newACL(commands)
-	users.SetChannelsByDefault(config.ACLPubSubDefault == "allchannels")
-	if err := aclcmd.DefineUsers(users, config.Users); err != nil {
+	if err := aclcmd.DefineUsers(users, &config, config.Users); err != nil {
 		return err
 	}
 	return cmdinfo.NewRenamer(commands.names, users.Catalogue().Absent()).Rename(config.Renames)

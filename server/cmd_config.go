@@ -245,13 +245,9 @@ func configRewrite(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 		w.Error("ERR The server is running without a config file")
 		return
 	}
-	var users []string // if an ACL file defines them, the lines stay as they are
-	var err error
-	if current.ACLFile == "" {
-		users, err = s.users().UserLines(current)
-	}
+	written, users, err := s.users().ForRewrite(current, s.passwords.HasGiven)
 	if err == nil {
-		err = process.WithoutDefaultMaxMemory(current, s.bounds.Load().Limit.OfGroup).Rewrite(users)
+		err = process.WithoutDefaultMaxMemory(written, s.bounds.Load().Limit.OfGroup).Rewrite(users)
 	}
 	if err != nil {
 		s.log.Warning("CONFIG REWRITE failed: %v", err)

@@ -66,7 +66,10 @@ func TestACLLoadOfEditedFile(t *testing.T) {
 		{"user default on >hunter2 +@all\nuser a >hunter2\u00a0\n", "OK", ":2 has a no-break space"},
 		{"user default on >hunter2 +@all\nuser a >hunter2\t+gte\n", "OK", ":2 has a tab after a password"},
 		{"user default on >hunter2 +@all\nuser a >“hunter2”\n", "OK", ":2 has a password that begins and ends with quotes"},
-		{"# nobody\n", "OK", "requirepass has no effect"},
+		{"# nobody\n", "OK", ""},
+		{"user default on nopass +@all\n", "OK", ""},
+		{"user default on >other +@all\n", ":1: requirepass would have no effect", ""},
+		{"user default on >hunter2 nopass +@all\n", ":1: the password would have no effect", ""},
 	} {
 		if got := dial(t, s).run("PING"); !strings.HasPrefix(got, "-NOAUTH") {
 			t.Errorf("before %q: %s", row.content, got)

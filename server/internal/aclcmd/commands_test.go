@@ -90,7 +90,6 @@ func TestSaveAndLoad(t *testing.T) {
 	f.expect(t, "SAVE", "OK")
 	f.reply(t, "SETUSER bob")
 	f.reply(t, "DELUSER alice")
-	f.Config.RequirePass = "p"
 	f.expect(t, "LOAD", "OK", "disconnect bob", "unsubscribe default")
 	write(t, f.Config.Path("users.acl"), "user carol bogus\n")
 	f.expect(t, "LOAD", "-ERR ...")
@@ -98,7 +97,7 @@ func TestSaveAndLoad(t *testing.T) {
 
 	f.Config.ACLFile = "missing/users.acl"
 	f.expect(t, "SAVE", "-ERR There was an error trying to save the ACLs...")
-	for _, want := range []string{"requirepass has no effect", "Can't save the ACLs: "} {
+	for _, want := range []string{"The default user needs no password", "Can't save the ACLs: "} {
 		if !strings.Contains(f.logged(), want) {
 			t.Errorf("no %q in the log: %s", want, f.logged())
 		}

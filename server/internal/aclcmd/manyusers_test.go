@@ -30,7 +30,7 @@ func TestManyUserLinesTakeLinearMemory(t *testing.T) {
 	if err := f.Users.LoadUsers(c); err != nil || len(f.Users.Store.Names()) != users+1 {
 		t.Fatalf("got %v and %d users", err, len(f.Users.Store.Names()))
 	}
-	if lines, err := f.Users.UserLines(c); err != nil || len(lines) != 1 {
+	if _, lines, err := f.Users.ForRewrite(c, func(string, string) bool { return false }); err != nil || len(lines) != 1 {
 		t.Fatalf("got %v and %d lines, want only the default user's", err, len(lines))
 	}
 	runtime.ReadMemStats(&after)

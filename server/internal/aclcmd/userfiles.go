@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,7 +15,7 @@ import (
 	"github.com/cellserver/cellserver/internal/textfile"
 )
 
-// This file loads users, writes them for CONFIG REWRITE, and warns of users that may not be what their files meant.
+// This file loads users, and warns of users that may not be what their files meant.
 
 // tabAfterPassword matches where package acl may take a tab for part of a password.
 var tabAfterPassword = regexp.MustCompile(` >[^ ]*\t`)
@@ -25,10 +26,12 @@ var openDefault = regexp.MustCompile(`^user default .* \+@all( |$)`)
 // warnOfUsers logs what is valid in the users just loaded, but probably a mistake.
 func (u *Users) warnOfUsers(c *config.Config) {
 	switch user := u.Store.Default(); {
-	case !user.NeedsNoPassword():
-	case c.RequirePass != "":
-		u.Log.Warning("requirepass has no effect and the default user needs no password: " +
-			"an ACL file or a 'user default' line overrides it, so give the password there")
+	case u.Store.HasLostRequirePass():
+		u.Log.Warning("requirepass has no effect, because the line 'user default' has the hash of another password. " +
+			"To use requirepass, remove the rules that begin with # from that line. Otherwise, remove requirepass")
+	case c.RequirePass != "" && slices.Contains(u.Store.Describe(user).Flags, "off"):
+		u.Log.Warning("Nobody can log in with requirepass, because the line 'user default' lacks the rule 'on'")
+	case !user.NeedsNoPassword(), hasDefaultPasswordFile(c):
 	case (c.ACLFile != "" || len(c.Users) > 0) && slices.ContainsFunc(u.Store.List(), openDefault.MatchString):
 		u.Log.Warning("The default user needs no password and has +@all, so a client need not log in as any other user: " +
 			"add the line 'user default off', or give that user a password")
@@ -56,49 +59,17 @@ func (u *Users) warnOfUsers(c *config.Config) {
 	}
 }
 
-// UserLines returns the user lines that CONFIG REWRITE puts into the configuration file. It leaves out
-// users that an included file defines, because a second definition would stop the next start. If one
-// of them has changed, the main file cannot say so, and that is an error.
-func (u *Users) UserLines(c *config.Config) ([]string, error) {
-	files := config.Default()
-	if _, err := os.Stat(c.File); err == nil { // Rewrite reports a missing file
-		if err := files.Load([]string{c.File}, nil); err != nil {
-			return nil, err
-		}
-	}
-	included := acl.NewStore(u.Store.Catalogue())
-	included.SetChannelsByDefault(c.ACLPubSubDefault == "allchannels")
-	elsewhere := slices.DeleteFunc(files.Users, func(line config.Line) bool { return line.Source.File == c.File })
-	if err := DefineUsers(included, elsewhere); err != nil {
-		return nil, err
-	}
-	lines := u.Store.List()
-	left, defined := byName(lines), byName(included.List())
-	for _, line := range elsewhere {
-		name := line.Words[1]
-		if left[name] != defined[name] {
-			return nil, fmt.Errorf("user %s has changed, and is defined in %s: edit or remove that line first", name, line.Source)
-		}
-		delete(left, name)
-	}
-	lines = slices.DeleteFunc(lines, func(line string) bool { return left[acl.NameIn(line)] == "" })
-	for i, line := range lines {
-		lines[i] = quoteRules(line)
-	}
-	return lines, nil
+// hasDefaultPasswordFile reports whether password-dir is about to give the default user a password.
+func hasDefaultPasswordFile(c *config.Config) bool {
+	_, err := os.Stat(filepath.Join(c.Path(c.PasswordDir), acl.DefaultUser))
+	return c.PasswordDir != "" && err == nil
 }
 
-// byName returns the lines of ACL LIST by their users' names.
-func byName(list []string) map[string]string {
-	lines := make(map[string]string, len(list))
-	for _, line := range list {
-		lines[acl.NameIn(line)] = line
-	}
-	return lines
-}
-
-// DefineUsers makes the users of a configuration's user lines. An error says which line is faulty.
-func DefineUsers(store *acl.Store, lines []config.Line) error {
+// DefineUsers gives a new store a configuration's requirepass, and the users of its user lines. An error says which
+// line is faulty.
+func DefineUsers(store *acl.Store, c *config.Config, lines []config.Line) error {
+	store.SetChannelsByDefault(c.ACLPubSubDefault == "allchannels")
+	store.SetDefaultPassword(c.RequirePass)
 	definitions := make([]acl.Definition, len(lines))
 	for i, line := range lines {
 		definitions[i] = acl.Definition{Name: line.Words[1], Words: line.Words[2:]}
@@ -106,40 +77,29 @@ func DefineUsers(store *acl.Store, lines []config.Line) error {
 	if defined, err := store.DefineAll(definitions); err != nil {
 		return fmt.Errorf("%s: %w", lines[defined].Source, err)
 	}
-	return nil
-}
-
-// quoteRules turns a line of ACL LIST into one of redis.conf, where quotes are special and an empty
-// name needs them.
-func quoteRules(line string) string {
-	words := strings.Split(line, " ")
-	for i, word := range words {
-		if word == "" || strings.ContainsAny(word, `"'`) {
-			words[i] = config.Quote(word)
+	// Package acl spares a line that a server may have written. But CONFIG REWRITE writes only the main file.
+	for _, line := range lines {
+		isInMainFile := c.File != "" && line.Source.File == c.File
+		if line.Words[1] == acl.DefaultUser && !isInMainFile && store.HasLostRequirePass() {
+			return fmt.Errorf("%s: %w", line.Source, acl.ErrRequirePass)
 		}
 	}
-	return strings.Join(words, " ")
+	return nil
 }
 
 // LoadUsers creates the users that the configuration defines, either in its own lines or in an ACL file, but not in both.
 func (u *Users) LoadUsers(c *config.Config) error {
-	u.Store.SetChannelsByDefault(c.ACLPubSubDefault == "allchannels")
-	u.Store.Log.SetLength(int(c.ACLLogMaxLen))
-	if c.RequirePass != "" {
-		u.Store.SetDefaultPassword(c.RequirePass)
-	}
-	if c.ACLFile == "" {
-		if err := DefineUsers(u.Store, c.Users); err != nil {
-			return err
-		}
-		u.warnOfUsers(c)
-		return nil
-	}
-	if len(c.Users) > 0 {
+	if c.ACLFile != "" && len(c.Users) > 0 {
 		return errors.New("users are defined in the configuration and aclfile names a file for them: have them in one place, and put the lines of the one into the other")
 	}
-	if _, err := u.Store.Load(c.Path(c.ACLFile)); err != nil {
-		return fmt.Errorf("cannot start because of ACL errors: %w", err)
+	u.Store.Log.SetLength(int(c.ACLLogMaxLen))
+	if err := DefineUsers(u.Store, c, c.Users); err != nil {
+		return err
+	}
+	if c.ACLFile != "" {
+		if _, err := u.Store.Load(c.Path(c.ACLFile)); err != nil {
+			return fmt.Errorf("cannot start because of ACL errors: %w", err)
+		}
 	}
 	u.warnOfUsers(c)
 	return nil

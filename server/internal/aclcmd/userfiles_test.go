@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 )
@@ -15,7 +16,9 @@ func TestLoadUsers(t *testing.T) {
 		{"user alice on", "", "user alice on resetchannels -@all", open},
 		{"user alice on\nacl-pubsub-default allchannels", "", "user alice on &* -@all", open},
 		{"requirepass p", "", "user default on #148de9c5", ""},
-		{"requirepass p\nuser default on nopass", "", "user default on nopass", "requirepass has no effect"},
+		{"requirepass p\nuser default on nopass", "", " #148de9c5", ""},
+		{"requirepass p\nuser default off", "", "user default off", "Nobody can log in with requirepass"},
+		{inFile + "\nrequirepass p", "user default on #" + acl.Hash("q"), "on #" + acl.Hash("q") + " reset", "requirepass has no effect"},
 		{"user alice bogus", "", "line 1: ", ""},
 		{inFile + "\nuser alice on", "", "have them in one place", ""},
 		{inFile, "user alice bogus\n", "cannot start because of ACL errors: ", ""},
@@ -65,7 +68,7 @@ func TestUserLinesLeaveOutIncludedUsers(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.reply(t, change)
-		lines, err := f.Users.UserLines(c)
+		_, lines, err := f.Users.ForRewrite(c, func(string, string) bool { return false })
 		if got := strings.Join(lines, "\n"); got != want && (err == nil || !strings.HasPrefix(err.Error(), want)) {
 			t.Errorf("after %s: %v\n got %s\nwant %s", change, err, got, want)
 		}

@@ -31,7 +31,7 @@ type user struct {
 	Rules      string   // "": it may do everything
 	NoPassword bool     `json:",omitempty"`
 	Passwords  []string `json:",omitempty"`
-	Retired    []string `json:",omitempty"` // valid only until a restart, since password-dir has lost them
+	Retired    []string `json:",omitempty"` // valid only for a few more minutes, since password-dir has lost them
 }
 
 func (u user) accepts(password string) bool {

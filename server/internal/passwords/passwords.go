@@ -24,6 +24,8 @@ const (
 	// loginDelay is how long the other servers get to learn of a password before this one logs in with
 	// it. Kubernetes takes up to a minute and a half to update a mounted Secret.
 	loginDelay = 2 * time.Minute
+	// gracePeriod is how long a password stays valid after it has left the files, so that clients can learn of the next.
+	gracePeriod = 2 * time.Minute
 )
 
 type credential struct{ user, password string }
@@ -32,41 +34,46 @@ type credential struct{ user, password string }
 type Dir struct {
 	path       string
 	masterUser string
+	inCluster  bool
 	users      *acl.Store
 	log        *logging.Logger
 
 	files      map[string]string        // as last read, by name
+	unreadable map[string]bool          // the users of whom that reading missed a file; nil: it missed them all
 	added      map[credential]time.Time // zero for those that were there at the start
+	missing    map[credential]time.Time // since when no file has had one of those
 	masterAuth string                   // as last set
-	retired    atomic.Pointer[[]string]
+	keepsLogin bool                     // the configuration's masterauth is for a server with other passwords
+	published  atomic.Pointer[hashes]
 }
 
-// Load reads password-dir at the start. It sets requirepass and masterauth in c, calls defineUsers,
-// and adds the passwords to the users. Without the directive it only calls defineUsers, and returns nil.
+// Load reads password-dir at the start. It calls defineUsers, adds the passwords to the users, and may set masterauth
+// in c. Without the directive it only calls defineUsers, and returns nil.
 func Load(c *config.Config, users *acl.Store, log *logging.Logger, defineUsers func(*config.Config) error) (*Dir, error) {
 	if c.PasswordDir == "" {
 		return nil, defineUsers(c)
 	}
 	d := &Dir{
-		path: c.Path(c.PasswordDir), masterUser: cmp.Or(c.MasterUser, acl.DefaultUser),
-		users: users, log: log, added: map[credential]time.Time{},
+		path: c.Path(c.PasswordDir), masterUser: cmp.Or(c.MasterUser, acl.DefaultUser), inCluster: c.ClusterEnabled,
+		users: users, log: log, added: map[credential]time.Time{}, missing: map[credential]time.Time{},
 	}
 	if err := d.read(); err != nil {
 		return nil, fmt.Errorf("password-dir: %w", err)
 	}
-	d.masterAuth = d.preferredLogin()
-	if c.MasterAuth != "" && d.masterAuth != "" && c.MasterAuth != d.masterAuth {
-		log.Warning("password-dir: the password of the user %q replaces masterauth. To log in with another, use CONFIG SET", d.masterUser)
+	if err := d.checkRequirePass(c); err != nil {
+		return nil, err
 	}
-	c.RequirePass, c.MasterAuth = cmp.Or(d.files[acl.DefaultUser], c.RequirePass), cmp.Or(d.masterAuth, c.MasterAuth)
 	if err := defineUsers(c); err != nil {
 		return nil, err
 	}
+	d.warnOfOtherPasswords()
 	for name, password := range d.files {
 		if err := d.add(name, password, time.Time{}); err != nil {
 			return nil, fmt.Errorf("password-dir: %w", err)
 		}
 	}
+	d.chooseLogin(c)
+	d.publish()
 	return d, nil
 }
 
@@ -83,7 +90,7 @@ func (d *Dir) Watch(stop <-chan struct{}, setMasterAuth func(string) error) {
 			logged = ""
 		} else if err.Error() != logged {
 			logged = err.Error()
-			d.log.Warning("password-dir: %v. The earlier passwords remain valid", err)
+			d.log.Warning("password-dir: %v", err)
 		}
 	}
 }
@@ -98,9 +105,11 @@ func (d *Dir) reload(now time.Time, setMasterAuth func(string) error) error {
 			d.withdraw(name, before[name], now)
 		}
 	}
-	d.noteRetired()
+	d.expire(now)
+	defer d.publish()
 	next := d.preferredLogin()
-	if since, added := d.added[credential{d.masterUser, next}]; added && next != d.masterAuth && now.Sub(since) >= loginDelay {
+	since, added := d.added[credential{d.masterUser, next}]
+	if added && !d.keepsLogin && next != d.masterAuth && now.Sub(since) >= loginDelay {
 		if err := setMasterAuth(next); err != nil {
 			return err
 		}
@@ -116,8 +125,12 @@ func (d *Dir) preferredLogin() string {
 
 // read reads all files that it can, and returns the first fault.
 func (d *Dir) read() error {
-	d.files = map[string]string{}
+	d.files, d.unreadable = map[string]string{}, nil
 	entries, fault := os.ReadDir(d.path)
+	if fault != nil {
+		return fault
+	}
+	d.unreadable = map[string]bool{}
 	for _, entry := range entries {
 		name := entry.Name()
 		if strings.HasPrefix(name, ".") { // Kubernetes keeps its own entries there
@@ -126,6 +139,9 @@ func (d *Dir) read() error {
 		switch password, err := readPassword(filepath.Join(d.path, name)); {
 		case err != nil:
 			fault = cmp.Or(fault, err)
+			if !errors.Is(err, os.ErrNotExist) { // a link that leads nowhere has no password
+				d.unreadable[strings.TrimSuffix(name, previous)] = true
+			}
 		case password != "":
 			d.files[name] = password
 		case !strings.HasSuffix(name, previous):
@@ -152,43 +168,43 @@ func (d *Dir) add(file, password string, now time.Time) error {
 	if _, added := d.added[credential{name, password}]; added {
 		return nil
 	}
-	user := d.users.User(name)
-	if user == nil {
+	if d.users.User(name) == nil {
 		return fmt.Errorf("the file %q is not named after a user", file)
 	}
 	d.added[credential{name, password}] = now
-	if user.NeedsNoPassword() {
-		d.log.Warning("password-dir: the file %q has no effect, because its user has the rule nopass", file)
-		return nil
-	}
 	for _, spelling := range spellings(password) {
-		if err := d.users.SetUser(name, []string{"#" + hashOf(spelling)}); err != nil {
+		if err := d.users.SetUser(name, []string{"#" + acl.Hash(spelling)}); err != nil {
 			return err
 		}
 	}
 	d.tellOfSpelling(file, password)
 	if !now.IsZero() {
-		d.log.Notice("password-dir: the user %q has a new password. Earlier ones remain valid until a restart", name)
+		d.log.Notice("password-dir: the user %q has a new password", name)
 	}
 	return nil
 }
 
 // withdraw takes back a recent password that has turned out to be the beginning of its file's. It would
-// be easier to guess, and valid until a restart.
+// be easier to guess.
 func (d *Dir) withdraw(file, part string, now time.Time) {
 	name := strings.TrimSuffix(file, previous)
 	since, added := d.added[credential{name, part}]
 	if !added || now.Sub(since) >= loginDelay || d.files[name] == part || d.files[name+previous] == part {
 		return
 	}
-	delete(d.added, credential{name, part})
-	removed := false
-	for _, spelling := range spellings(part) {
-		if !d.stillGives(name, spelling) && d.users.SetUser(name, []string{"!" + hashOf(spelling)}) == nil { // or it is gone already
+	if d.remove(credential{name, part}) {
+		d.log.Warning("password-dir: the file %q was half-written, and its first part is no longer a password", file)
+	}
+}
+
+// remove takes a password from its user, in each spelling that no other password shares. It reports whether there was one.
+func (d *Dir) remove(c credential) (removed bool) {
+	delete(d.added, c)
+	delete(d.missing, c)
+	for _, spelling := range spellings(c.password) {
+		if !d.stillGives(c.user, spelling) && d.users.SetUser(c.user, []string{"!" + acl.Hash(spelling)}) == nil { // or it is gone already
 			removed = true
 		}
 	}
-	if removed {
-		d.log.Warning("password-dir: the file %q was half-written, and its first part is no longer a password", file)
-	}
+	return removed
 }

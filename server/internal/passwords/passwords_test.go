@@ -18,7 +18,7 @@ import (
 
 type files = map[string]string
 
-// A fixture has the users default, node and open, who needs no password.
+// A fixture has the users default, node and open, who has the rule nopass.
 type fixture struct {
 	*Dir
 	t      *testing.T
@@ -66,7 +66,7 @@ func TestStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for user, want := range map[string]string{"default": "ab", "node": "cd", "open": "abcd"} {
+	for user, want := range map[string]string{"default": "ab", "node": "cd", "open": "a"} {
 		if got := f.accepted(user); got != want {
 			t.Errorf("%s logs in with %q, want %q", user, got, want)
 		}
@@ -78,15 +78,14 @@ func TestStart(t *testing.T) {
 
 func TestFaultsAtTheStart(t *testing.T) {
 	for want, content := range map[string]files{
-		"there is no password":              {},
-		`"default" is empty`:                {"default": "", "node": "a"},
-		`"defualt" is not named after`:      {"defualt": "a"},
-		"at most 4096 bytes":                {"node": strings.Repeat("x", maxBytes+1)},
-		"<nil>":                             {"node": strings.Repeat("x", maxBytes), "node-previous": ""},
-		`"node" has a space at one end`:     {"node": "a \r\n"},
-		`"node" has only a line end`:        {"node": "\n"},
-		`is all of the file "node"`:         {"node": "a\n"},
-		`"open" has no effect, because its`: {"open": "a"},
+		"there is no password":          {},
+		`"default" is empty`:            {"default": "", "node": "a"},
+		`"defualt" is not named after`:  {"defualt": "a"},
+		"at most 4096 bytes":            {"node": strings.Repeat("x", maxBytes+1)},
+		"<nil>":                         {"node": strings.Repeat("x", maxBytes), "node-previous": ""},
+		`"node" has a space at one end`: {"node": "a \r\n"},
+		`"node" has only a line end`:    {"node": "\n"},
+		`is all of the file "node"`:     {"node": "a\n"},
 	} {
 		if f, err := load(t, content); !strings.Contains(fmt.Sprint(err, f.logged()), want) {
 			t.Errorf("%v and %q, want %q", err, f.logged(), want)
@@ -108,10 +107,10 @@ func TestRotation(t *testing.T) {
 		{0, files{"node": "b", "node-previous": "a"}, "ab", "a"},
 		{time.Hour, nil, "ab", "a"},
 		{0, files{"node": "c", "node-previous": "b"}, "abc", "b"},
-		{time.Hour, files{"node-previous": ""}, "abc", "c"},
-		{0, files{"node": "d"}, "abcd", "c"},
-		{loginDelay - 1, nil, "abcd", "c"},
-		{1, nil, "abcd", "d"},
+		{time.Hour, files{"node-previous": ""}, "bc", "c"},
+		{0, files{"node": "d"}, "bcd", "c"},
+		{loginDelay - 1, nil, "bcd", "c"},
+		{1, nil, "d", "d"},
 	} {
 		f.write(step.change)
 		now = now.Add(step.after)
@@ -217,7 +216,63 @@ func TestRetiredPasswords(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.write(files{"default": "c", "default-previous": "a"})
-	if err := f.reload(time.Now(), nil); err != nil || !slices.Equal(f.Retired(), []string{"default " + hashOf("b")}) {
+	if err := f.reload(time.Now(), nil); err != nil || !slices.Equal(f.Retired(), []string{"default " + acl.Hash("b")}) {
 		t.Error(f.Retired(), err)
+	}
+}
+
+func TestPasswordInNoFileExpires(t *testing.T) {
+	type change func(f *fixture) error
+	write := func(content files) change { return func(f *fixture) error { f.write(content); return nil } }
+	remove := func(f *fixture) error { return os.Remove(filepath.Join(f.path, "node")) }
+	for name, row := range map[string]struct {
+		change    change
+		inCluster bool
+		lasts     time.Duration
+		then      string
+	}{
+		"replaced":             {write(files{"node": "b"}), false, gracePeriod, "b"},
+		"replaced on a node":   {write(files{"node": "b"}), true, loginDelay + gracePeriod, "b"},
+		"emptied":              {write(files{"node": ""}), false, gracePeriod, ""},
+		"removed":              {remove, false, gracePeriod, ""},
+		"moved to previous":    {write(files{"node": "b", "node-previous": "a\n"}), false, time.Hour, "ab"},
+		"spelt otherwise":      {write(files{"node": "a"}), false, time.Hour, "a"},
+		"unreadable":           {write(files{"node": strings.Repeat("x", maxBytes+1)}), false, time.Hour, "a"},
+		"unreadable directory": {func(f *fixture) error { return os.RemoveAll(f.path) }, false, time.Hour, "a"},
+	} {
+		f, err := load(t, files{"default": "c", "node": "a\n"})
+		if err = errors.Join(err, row.change(f)); err != nil {
+			t.Fatal(err)
+		}
+		f.inCluster = row.inCluster
+		acceptedAfter := func(wait time.Duration) string {
+			_ = f.reload(time.Unix(1e9, 0).Add(wait), func(string) error { return nil }) // some rows are faults
+			return f.accepted("node")
+		}
+		acceptedAfter(0)
+		if got := acceptedAfter(row.lasts - 1); !strings.Contains(got, "a") {
+			t.Errorf("%s: just before %v, node logs in with %q, want the old password too", name, row.lasts, got)
+		}
+		if got := acceptedAfter(row.lasts); got != row.then || f.accepted("default") != "c" {
+			t.Errorf("%s: after %v, node logs in with %q, want %q; default with %q", name, row.lasts, got, row.then, f.accepted("default"))
+		}
+	}
+}
+
+// To undo a change ends the grace period, or brings the password back after it.
+func TestPasswordComesBack(t *testing.T) {
+	f, err := load(t, files{"default": "a"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := time.Unix(1e9, 0)
+	for i, step := range []struct{ content, accepted string }{
+		{"b", "ab"}, {"a", "ab"}, {"c", "abc"}, {"c", "ac"}, {"c", "c"}, {"a", "ac"},
+	} {
+		f.write(files{"default": step.content})
+		now = now.Add(gracePeriod / 2)
+		if err := errors.Join(f.reload(now, nil), f.reload(now, nil)); err != nil || f.accepted("default") != step.accepted {
+			t.Fatalf("step %d: accepts %q, want %q: %v", i, f.accepted("default"), step.accepted, err)
+		}
 	}
 }

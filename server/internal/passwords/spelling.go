@@ -1,8 +1,6 @@
 package passwords
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -18,11 +16,14 @@ func spellings(content string) []string {
 	return []string{content}
 }
 
-func hashOf(password string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(password))) }
+// inFiles returns the passwords that a user's files stand for.
+func (d *Dir) inFiles(user string) []string {
+	return slices.Concat(spellings(d.files[user]), spellings(d.files[user+previous]))
+}
 
 // stillGives reports whether a user's files, or their earlier contents, stand for a password.
 func (d *Dir) stillGives(user, password string) bool {
-	given := slices.Concat(spellings(d.files[user]), spellings(d.files[user+previous]))
+	given := d.inFiles(user)
 	for c := range d.added {
 		if c.user == user {
 			given = append(given, spellings(c.password)...)
