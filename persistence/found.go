@@ -23,6 +23,7 @@ type Found struct {
 	OtherDatabases int64 // left out: limits in databases that do not exist; see RDBOptions
 
 	Revision revision.Revision // of the keys, if a node of a cluster wrote them
+	Origin   Origin            // of the keys, if a server outside a cluster wrote them
 	Scripts  *scriptlog.Set    // nil: the writer stored none, as Redis 7 does
 
 	keys    examples // of what was left out
@@ -65,6 +66,7 @@ func (f *Found) add(other *Found) {
 	f.Functions += other.Functions
 	f.ClockNanos = max(f.ClockNanos, other.ClockNanos)
 	f.Revision = f.Revision.Then(other.Revision)
+	f.Origin = cmp.Or(other.Origin, f.Origin)
 	f.Scripts = cmp.Or(other.Scripts, f.Scripts)
 	f.created, f.keptPlain, f.ours = other.created, other.keptPlain, other.ours
 	if other.Stream.ID != "" {

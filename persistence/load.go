@@ -50,6 +50,7 @@ func (l *Loaded) rdb(path string, file vfs.File, options LoadOptions, sink Sink)
 		},
 	}, sink)
 	l.Found.add(&found)
+	l.BaseNanos = found.ClockNanos
 	if at, ok := errors.AsType[*offsetError](err); ok {
 		damage := &DamageError{File: path, Offset: at.offset, Reason: at.reason.Error(), Advice: adviceDamage}
 		switch {

@@ -30,6 +30,7 @@ type LoadOptions struct {
 type Loaded struct {
 	Found
 	From           string // a snapshot's path, "the append only file", or "" if there was neither
+	BaseNanos      int64  // the clock in the snapshot, or in the base of the log; 0: none
 	Records        int64  // commands that were applied
 	OtherCommands  int64  // left out: commands that are not applied
 	Throttles      int64  // CL.THROTTLE applied as of a recorded time

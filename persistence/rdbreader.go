@@ -238,6 +238,10 @@ func (r *rdbReader) aux() error {
 		value, _, err := r.in.string(revision.MaxBytes)
 		r.found.Revision = revision.Parse(string(value))
 		return err
+	case auxOrigin:
+		value, _, err := r.in.string(originBytes)
+		r.found.Origin = ParseOrigin(string(value))
+		return err
 	case auxScripts:
 		r.found.Scripts = &scriptlog.Set{}
 		return r.in.skipStrings(1)

@@ -41,6 +41,7 @@ type RDBHeader struct {
 	Stream     StreamPlace
 	AOF        AOFMark
 	Revision   revision.Revision // the keys may include later changes too
+	Origin     Origin
 
 	// UsedBytes is written as used-mem.
 	//
@@ -106,6 +107,7 @@ func NewRDBWriter(out io.Writer, header RDBHeader) *RDBWriter {
 	if header.Revision.Alone > 0 {
 		w.aux(auxAlone, header.Revision.String())
 	}
+	w.origin(header.Origin)
 	w.aux("aof-base", strconv.FormatInt(aofBase, 10))
 	w.aux(auxClock, strconv.FormatInt(header.ClockNanos, 10))
 	return w

@@ -38,5 +38,6 @@
 //
 //	backlog.go stream.go reader.go feed.go        the stream, at a master and at a replica
 //	revision.go                                   which changes a cluster's node has
+//	claim.go                                      what a replica outside a cluster has to lose
 //	link.go handshake.go payload.go incoming.go   a replica's connection to its master
 package replication

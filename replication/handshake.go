@@ -142,6 +142,8 @@ func (l *Link) Ask(id string, offset int64, takeOver bool) (Answer, error) {
 		return Answer{Offset: offset}, nil
 	case id != "" && len(words) == 2 && words[0] == "+CONTINUE" && len(words[1]) == idDigits:
 		return Answer{ID: words[1], Offset: offset}, nil
+	case reply == "-"+HeldReply:
+		return Answer{}, ErrHeld
 	case takeOver, strings.HasPrefix(reply, "-NOMASTERLINK"), strings.HasPrefix(reply, "-LOADING"):
 		return Answer{}, fmt.Errorf("%w: %s", ErrNotNow, strings.TrimPrefix(reply, "-"))
 	case strings.HasPrefix(reply, "-"):

@@ -39,6 +39,9 @@ type Stream struct {
 	abandoned  History // the last one that Restart replaced and that was not empty
 	resumeFrom int64   // the lowest offset for a partial resync, apart from what the backlog has
 
+	origin  persistence.Origin
+	earlier History // see SetEarlier
+
 	revision revision.Revision
 	term     uint64 // the last that this server has begun as a master
 }

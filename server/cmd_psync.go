@@ -41,6 +41,12 @@ func replConf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		if digest, ok := bytes.CutPrefix(value, []byte(replication.DigestPrefix)); ok && argv.Is(option, "CAPA") {
 			reply = replication.DigestPrefix + l.server.hearReplicaDigest(c.replica, string(digest))
 		}
+		if claim := replication.ParseClaim(value); claim != nil && argv.Is(option, "CAPA") && argv.IsPlain([]byte(claim.MasterHost)) {
+			c.replica.claim = claim
+			if l.server.includes(claim) {
+				reply = replication.ClaimIncluded
+			}
+		}
 		if profile, ok := bytes.CutPrefix(value, []byte(masterlink.ProfilePrefix)); ok && argv.Is(option, "CAPA") {
 			reply = masterlink.ProfilePrefix + l.server.hearReplicaProfile(c.replica, string(profile))
 		}
@@ -160,6 +166,12 @@ func psync(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		w.Error(errNoRollback.Error())
 		return
 	}
+	if l.server.holdsOut(c.replica) {
+		l.server.noteHoldout(c.replica)
+		w.Error(replication.HeldReply)
+		return
+	}
+	l.server.replicas.holdouts.remove(c.replica.name())
 	if string(args[1]) != "?" {
 		l.server.replicas.refused.Add(1)
 	}
@@ -214,6 +226,8 @@ func (l *loop) maySync(c *conn, w *resp.Writer) bool {
 		w.Error("ERR SYNC and PSYNC are invalid with pending output")
 	case c.replica.wantsNoKeys && !c.replica.takesMark:
 		w.Error("ERR Filtered replica requires EOF capability")
+	case s.holdsOut(c.replica): // it asks each second, which must not fill the log
+		return true
 	default:
 		l.server.log.Notice("Replica %s asks for synchronization", c.replica.name())
 		return true

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/internal/lifecycle"
+	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 )
@@ -37,16 +38,34 @@ func replicaOf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		w.Error("ERR Invalid master host")
 		return
 	}
+	// Sentinel sends all its commands in transactions, and nobody has told it to give up any keys.
+	consent := replication.ToAny
+	if c.isInExec {
+		consent = replication.ToOlder
+	}
+	peer, _, _ := c.addresses()
 	if k := s.status().link; k != nil && strings.EqualFold(k.Host, host) && k.Port == int(port) {
+		if k.HoldsOut() && consent == replication.ToAny {
+			k.Allow(consent)
+			s.log.Warning("This replica will copy its master, which started without data (user request from '%s')", peer)
+			w.OK()
+			return
+		}
 		s.log.Notice("REPLICAOF would result into synchronization with the master we are already connected with. No operation performed.")
 		w.Simple("OK Already connected to specified master")
 		return
 	}
-	if err := l.requestExclusively(lifecycle.ReplicaOf{Master: lifecycle.Address{Host: host, Port: int(port)}}); err != nil {
+	var err error
+	l.exclusively(s.shards.All(), func() {
+		if err = s.request(lifecycle.ReplicaOf{Master: lifecycle.Address{Host: host, Port: int(port)}}); err == nil {
+			s.status().link.Allow(consent)
+		}
+	})
+	l.lookAround()
+	if err != nil {
 		w.Error(err.Error())
 		return
 	}
-	peer, _, _ := c.addresses()
 	s.log.Notice("REPLICAOF %s:%d enabled (user request from '%s')", host, port, peer)
 	w.OK()
 }

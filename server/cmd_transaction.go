@@ -69,6 +69,8 @@ func exec(l *loop, c *conn, _ [][]byte, w *resp.Writer) {
 // The connection's turn ends afterwards only if one of them would have ended it by itself, so one write
 // answers a whole pipeline of short transactions.
 func (l *loop) runQueued(c *conn, transaction *transaction, w *resp.Writer) {
+	c.isInExec = true
+	defer func() { c.isInExec = false }()
 	ranSlow := false
 	w.Array(len(transaction.commands))
 	for i, queued := range transaction.commands {

@@ -165,7 +165,7 @@
 //
 // Replication, where a replica is a connection, and the cluster, where all loops change at once:
 //
-//	role.go failover.go rollback.go diverged.go
+//	role.go failover.go rollback.go holdouts.go diverged.go
 //	replicas.go attach.go stream.go feed.go fullsync.go confirm.go parting.go
 //	clustering.go clustermap.go yield.go leaderreport.go complete.go carry.go busconn.go busreserve.go
 //	standalone.go standaloneconn.go         the port on which a cluster looks like one server

@@ -20,6 +20,7 @@ type session struct {
 
 	standalone bool // the client has come to standalone-port, and sees no cluster
 	console    bool // the client is the console of this node or of another
+	isInExec   bool // the current command was queued in a transaction
 }
 
 // routing is what a client of a cluster has said about where its commands belong.

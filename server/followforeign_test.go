@@ -110,8 +110,9 @@ func TestOtherKeysAreRemembered(t *testing.T) {
 	expectField(redis, "stats", "sync_full", "1")
 	refusesFailover(t, redis, replica)
 
-	empty, _ := startRedisMaster(t)
-	wire.lead(empty)
+	other, redis := startRedisMaster(t)
+	mustRun(redis, "SET k $TAT; PEXPIREAT k $EXPIRY")
+	wire.lead(other)
 	eventually(t, "the replica may be promoted", func() bool { return field(replica, "replication", "slave_priority") == "100" })
 }
 

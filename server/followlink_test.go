@@ -136,7 +136,8 @@ func TestLinkIsCut(t *testing.T) {
 	}
 }
 
-// TestMasterRestarts: with its old keys, then with none. The replica has what its master has.
+// TestMasterRestarts: with its old keys, then with none. The replica has what its master has, the second time
+// only after an operator has said so.
 func TestMasterRestarts(t *testing.T) {
 	parallel(t)
 	dir := t.TempDir()
@@ -165,6 +166,13 @@ func TestMasterRestarts(t *testing.T) {
 		redis := realredis.Start(t, "--repl-diskless-sync-delay", "0", "--dir", again.dir)
 		wire.lead(redis.Address)
 		master = dialTo(t, "tcp", redis.Address)
+		if again.keys == 0 {
+			eventually(t, "the replica holds out", s.status().link.HoldsOut)
+			if got := replica.do("EXISTS", "k"); got != "1" {
+				t.Error("an empty master has erased the old keys")
+			}
+			follows(t, s, wire.Addr().String())
+		}
 		eventually(t, "the link is up", func() bool {
 			return field(replica, "replication", "master_replid") == field(master, "replication", "master_replid")
 		})

@@ -172,6 +172,7 @@ func (t *transfer) encode(out io.Writer, use storage.UsePiece) error {
 		ForReplica: true,
 		Stream:     t.place,
 		Revision:   t.server.stream.Revision(),
+		Origin:     t.server.stream.Origin(),
 	})
 	if !t.replica.wantsNoKeys {
 		w.WriteScripts(t.server.store.Scripts.Texts())

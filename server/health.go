@@ -31,7 +31,9 @@ func (s *Server) obstacles() (found []string) {
 	add(s.isOutOfMemory(), "calls get OOM: the server is over maxmemory and cannot evict enough")
 	status := s.status()
 	master := status.link
-	if master != nil && !master.IsUp() {
+	if master != nil && master.HoldsOut() {
+		add(true, "the master started without data, and this replica keeps its own keys")
+	} else if master != nil && !master.IsUp() {
 		// After a failover the link is new, but the keys are still those of the same shard.
 		hasSynced := master.DownSince() >= 0 || status.IsCopy(s.clock.Uptime(), s.conditionOf(master), math.MaxInt64)
 		add(!hasSynced, "%s", s.describeUnsynced())

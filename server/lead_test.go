@@ -439,6 +439,7 @@ func TestPSYNC(t *testing.T) {
 
 	first := newFakeReplica(t, s)
 	first.attach()
+	begin := first.offset
 	c.run("CL.THROTTLE k 5 1 100")
 	first.expect("[SELECT 0]", "[SET k]")
 	first.acknowledge(0)
@@ -450,7 +451,7 @@ func TestPSYNC(t *testing.T) {
 		offset int64
 		goesOn bool
 	}{
-		{"from the beginning", id, 0, true},
+		{"from the beginning", id, begin, true},
 		{"with nothing missing", id, end, true},
 		{"from the future", id, end + 1, false},
 		{"another history", strings.Repeat("0", 40), end, false},

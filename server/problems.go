@@ -37,10 +37,11 @@ func (s *Server) healthState() health.State {
 			Text: fmt.Sprintf("holds all calls back for another %s, because of CLIENT PAUSE.", describe.Wait(time.Duration(pause.endNs-now).Milliseconds()))})
 	}
 	if s.isBehindReplica() {
-		state.Problems = append(state.Problems, problem.Problem{Kind: "behind_replica", Page: "docs/operate/replication.md#requiring-replicas",
+		state.Problems = append(state.Problems, problem.Problem{Kind: "behind_replica", Page: "docs/operate/replication.md#with-sync-replicas",
 			Text:   "has restarted with older data than a replica has, and refuses calls so that those are not lost.",
 			Remedy: "Promote the replica with the highest offset, or accept the loss with CONFIG SET sync-replicas 0."})
 	}
+	state.Problems = append(state.Problems, s.holdoutProblems()...)
 	return state
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/meter"
+	"github.com/cellserver/cellserver/replication"
 )
 
 // A replica is a connection that follows this server, or one that has introduced itself with REPLCONF and may do so soon. Its loop
@@ -23,7 +24,8 @@ type replica struct {
 	reclaims       bool // it needs no DEL for dead keys, as a Redis does
 	wantsReclaimed bool // but it has a replica that does
 
-	scripts []byte // the list of its stored scripts, until PSYNC; nil: it has sent none
+	scripts []byte             // the list of its stored scripts, until PSYNC; nil: it has sent none
+	claim   *replication.Claim // nil: it has no keys to lose, or does not tell
 
 	follows   bool // it has asked for the stream, or for a copy, and gets nothing else from now on
 	neverAcks bool // it came with SYNC
@@ -69,7 +71,8 @@ type replicas struct {
 
 	isOn atomic.Bool // the stream has every change of the keys; only play changes this
 
-	guard rollbackGuard
+	guard    rollbackGuard
+	holdouts holdouts
 
 	asked atomic.Bool   // somebody waits to hear how far the replicas are
 	acks  atomic.Uint64 // answers to that
@@ -185,6 +188,9 @@ func (s *Server) lacksReplicas(nowNanos int64) bool {
 		wanted = max(wanted, c.MinReplicasToWrite)
 	}
 	lacks := wanted > 0 && !s.isReplica() && s.replicas.good(nowNanos, s.replicaPatience()) < wanted
+	if c.SyncReplicas == 0 && s.replicas.guard.isTripped() {
+		s.replicas.guard.acceptLoss(s.stream.Origin())
+	}
 	s.replicas.guard.update(s.guardsReplicas(), !lacks)
 	return lacks || s.isBehindReplica()
 }

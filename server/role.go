@@ -50,6 +50,7 @@ func (s *Server) becomeReplica() {
 	k := s.status().link
 	s.connectStream(s.replicas.isOn.Load())
 	s.store.CountsChanged()
+	s.replicas.holdouts.clear() // the keys that they hold out against are about to go
 	s.rememberMaster(fmt.Sprintf("%s %d", k.Host, k.Port))
 	s.keepers.Go(func() { s.follower.Follow(k) })
 }
@@ -71,6 +72,7 @@ func (s *Server) becomeMaster() {
 	}
 	if s.member == nil { // in a cluster, changes have to wait for beginTerm
 		s.storeLoadedScripts()
+		s.keepers.Go(s.store.RecordFollowed)
 	}
 	s.replicas.waitFrom(s.clock.Uptime())
 	s.cutReplicas()
@@ -91,6 +93,10 @@ func (s *Server) tellReclaimed() {
 func (s *Server) startStream() {
 	s.restartStream()
 	s.connectStream(true)
+	if s.member == nil {
+		// The offset has stood still while the stream was off. Files from that time must not seem to have what replicas get now.
+		s.stream.Ping(s.clock.Now())
+	}
 	s.stream.AnnounceRevision()
 }
 
@@ -102,6 +108,8 @@ func (s *Server) stopStream() (stopped bool) {
 	s.stream.AnnounceRevision() // so that no replica seems to have the changes from now on
 	s.connectStream(false)
 	s.stream.TellReclaimed(false)
+	ended := s.stream.History()
+	s.stream.SetEarlier(ended.ID, ended.Offset)
 	s.restartStream()
 	return true
 }

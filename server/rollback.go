@@ -34,6 +34,16 @@ const (
 type rollbackGuard struct {
 	state  atomic.Int32
 	loaded atomic.Int64 // the offset in the files at startup
+
+	acceptedOrigin atomic.Uint64 // see acceptLoss
+}
+
+// acceptLoss records that an operator has turned a tripped guard off with CONFIG SET sync-replicas 0. That is
+// the consent of all replicas to copy keys of this origin.
+func (g *rollbackGuard) acceptLoss(origin persistence.Origin) { g.acceptedOrigin.Store(origin.ID) }
+
+func (g *rollbackGuard) isLossAccepted(origin persistence.Origin) bool {
+	return g.acceptedOrigin.Load() == origin.ID
 }
 
 // watch turns the guard on for a master that has loaded files with this offset.
@@ -72,8 +82,10 @@ func (s *Server) refusesRollback(r *replica, id string, offset int64) bool {
 		return false
 	}
 	if !g.state.CompareAndSwap(guardWatching, guardTripped) && !g.isTripped() {
-		s.log.Warning("Replica %s is at offset %d of another history, %s. The full resync discards any calls that only it has.",
-			r.name(), offset, argv.Printed([]byte(id)))
+		if r.claim == nil { // the others look after their keys
+			s.log.Warning("Replica %s is at offset %d of another history, %s. The full resync discards any calls that only it has.",
+				r.name(), offset, argv.Printed([]byte(id)))
+		}
 		return false
 	}
 	s.log.Warning("Refusing to roll back replica %s: it is at offset %d, but this master restarted with data up to offset %d. "+

@@ -87,6 +87,9 @@ func (s *Server) beginRaftWrite() (done func()) {
 func (s *Server) writeReplicatedAOF() {
 	s.progress.replicaWrites.Begin()
 	defer s.progress.replicaWrites.End()
+	if aof := s.store.AOF(); aof != nil && s.member == nil {
+		aof.RecordOffset(s.stream.Offset()) // see storage.PlaceOfKeys
+	}
 	s.writeAOF()
 }
 

@@ -67,6 +67,7 @@ func (s *Server) makeFollower() *masterlink.Follower {
 		Drift:  &s.policies.Drift,
 
 		Scripts: s.store.Scripts,
+		Files:   s.store,
 
 		Dial:        s.dialWatchedMaster,
 		LookUp:      s.machine.network.LookUp,

@@ -30,6 +30,7 @@ var Summaries = map[string]string{
 	"errors":          "answers calls with errors",
 	"evicted_clients": "closes clients for lack of memory",
 	"eviction":        "evicts keys, so callers can get more than their limit",
+	"holds_out":       "keeps its keys instead of following a master that started without data",
 	"link_down":       "does not follow its master",
 	"login":           "refuses a client's login",
 	"masterauth":      "cannot log in to the other nodes",
@@ -43,5 +44,6 @@ var Summaries = map[string]string{
 	"policy_file":     "cannot load its policy file",
 	"settings_differ": "has settings that a failover would change",
 	"slots":           "knows of slots that nobody serves",
+	"started_empty":   "started without data, and has a replica that keeps the earlier keys",
 	"users_differ":    "has users or passwords that other nodes lack",
 }

@@ -22,6 +22,22 @@
 // arrived during a replica's snapshot, the replica cannot tell whether the snapshot has that change. It
 // therefore does not resume from that snapshot, but takes a full resync.
 //
+// # A master that has lost data
+//
+// Outside a cluster, a replica that saves its keys and has any guards them against a full resync (guard.go).
+// It tells its master their origin and their place in the stream, in a [replication.Claim].
+//
+// If the master's keys have another origin, the master has started without data since, and refuses the
+// resync. The replica then holds out, and asks again each second. It stores nothing about that, since the
+// origins on both disks give the same answer after any restart. It gives in after an operator's REPLICAOF,
+// or once its last key has expired.
+//
+// A Redis or an earlier release records no origin, so the replica holds out against one only if its copy is
+// empty. It then stops asking, until it gets REPLICAOF or restarts.
+//
+// Before any other full resync, the replica sets its keys aside in a file, unless the master is known to have
+// all their changes.
+//
 // # A Redis as the master
 //
 // Keys in a database that this server lacks are skipped. If MOVE, COPY or SWAPDB later brings them into

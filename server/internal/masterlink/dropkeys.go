@@ -45,7 +45,12 @@ func (f *Follower) DropKeys(k *Link, endReads func() error) error {
 	}
 	empty := f.Shards.NewLoad()
 	defer empty.Discard() // afterwards it has the old keys
-	if !f.InStep(k, func(int64) { f.replaceKeys(empty, revision.Revision{}) }) {
+	if !f.InStep(k, func(int64) {
+		if f.hasGuard() { // if the server is promoted now, it must not empty the other replicas
+			f.adoptOrigin(nil, f.Files.NewOrigin())
+		}
+		f.replaceKeys(empty, revision.Revision{})
+	}) {
 		return ErrReplaced
 	}
 	f.Log.Warning("MASTER <-> REPLICA sync: Flushing old data, since the old and the new keys do not both fit in memory")

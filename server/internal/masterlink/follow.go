@@ -1,6 +1,7 @@
 package masterlink
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,7 @@ func (f *Follower) Follow(k *Link) {
 			k.downSinceNs.Store(int64(f.Clock.Uptime()))
 		}
 		k.state.Store(linkWaits)
+		k.holdsOut.Store(errors.Is(err, replication.ErrHeld))
 		if k.Ended() {
 			return
 		}
@@ -55,7 +57,11 @@ func (f *Follower) Follow(k *Link) {
 			continue
 		}
 		k.failure.Store(err.Error())
-		if errors.Is(err, errResyncFailed) || failures.isNews(err.Error(), f.Clock.Uptime()) {
+		switch isNews := errors.Is(err, errResyncFailed) || failures.isNews(err.Error(), f.Clock.Uptime()); {
+		case isNews && k.HoldsOut():
+			f.Log.Warning("WARNING: The master %s started without data, so this replica keeps its keys and does not follow it. "+
+				"To make it the master, send it REPLICAOF NO ONE. To give its keys up, send it REPLICAOF %s %d", k.Address(), k.Host, k.Port)
+		case isNews:
 			f.Log.Warning("Error condition on socket for SYNC: %v", err)
 		}
 		select {
@@ -88,6 +94,9 @@ func (b *backoff) after(err error) time.Duration {
 
 // converse follows the master over one connection, and returns why that has ended.
 func (f *Follower) converse(k *Link) error {
+	if k.sawBlankCopy && f.stakeOf(k).mayHoldOut() {
+		return replication.ErrHeld // by now that master has keys, and its next copy would look like any other
+	}
 	k.state.Store(linkConnects)
 	conn, err := f.dialMaster(k)
 	if err != nil {
@@ -120,6 +129,12 @@ func (f *Follower) converse(k *Link) error {
 			return err
 		}
 	}
+	atStake := f.stakeOf(k)
+	if told != "" && atStake != nil {
+		if err := atStake.claim(conn); err != nil {
+			return err
+		}
+	}
 	var settle func(refusal error)
 	if k.failover != nil {
 		settle = k.failover()
@@ -132,6 +147,7 @@ func (f *Follower) converse(k *Link) error {
 	if err != nil {
 		return err
 	}
+	k.holdsOut.Store(false)
 	f.Log.Notice("MASTER <-> REPLICA sync started")
 	if f.BeforeResync != nil {
 		if err := f.BeforeResync(k.ctx, answer.Full); err != nil {
@@ -139,13 +155,33 @@ func (f *Follower) converse(k *Link) error {
 		}
 	}
 	if answer.Full {
-		if err := f.copyKeys(k, link, answer, asked); err != nil {
-			return fmt.Errorf("%w: %w", errResyncFailed, err)
-		}
-	} else if err := f.resumeStream(k, answer); err != nil {
+		err = f.resyncFully(k, link, answer, asked, atStake)
+	} else {
+		err = f.resumeStream(k, answer)
+	}
+	if err != nil {
 		return err
 	}
+	f.resynced(k)
 	return f.takeStream(k, conn, link, answer.Silent)
+}
+
+func (f *Follower) resyncFully(k *Link, link *replication.Link, answer replication.Answer, asked time.Duration, atStake *stake) error {
+	err := f.prepareFullResync(atStake, answer)
+	if err == nil {
+		err = f.copyKeys(k, link, answer, asked, atStake)
+	}
+	if err == nil || err == replication.ErrHeld {
+		return err
+	}
+	return fmt.Errorf("%w: %w", errResyncFailed, err)
+}
+
+// OwnAddress returns where the master of a link can reach this server. The host is "" if that is not known.
+func (f *Follower) OwnAddress(k *Link) (host string, port int) {
+	self := f.introduction()
+	localIP, _ := k.localIP.Load().(string)
+	return cmp.Or(self.Address, localIP), self.Port
 }
 
 // introduction says how others reach this server.
@@ -216,9 +252,9 @@ var ErrReplaced = errors.New("the server no longer follows this master")
 
 // copyKeys replaces all keys by those that the master sends. Until they are complete, the old ones are served,
 // if there is memory for both.
-func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.Answer, asked time.Duration) error {
+func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.Answer, asked time.Duration, atStake *stake) error {
 	f.Log.Notice("Full resync from master: %s:%d", answer.ID, answer.Offset)
-	k.lacksCopy.Store(true)
+	lackedCopy := k.lacksCopy.Swap(true)
 	k.copied.Store(0)
 	k.copySize.Store(-1)
 	k.state.Store(linkCopies)
@@ -257,6 +293,11 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 	if err != nil {
 		return err
 	}
+	if isBlank(&found) && atStake.mayHoldOut() && !f.KeysDropped() {
+		k.sawBlankCopy = true
+		k.lacksCopy.Store(lackedCopy) // so that Sentinel sees the offset of the keys that stay
+		return replication.ErrHeld
+	}
 	history := replication.History{ID: answer.ID, Offset: answer.Offset}
 	if answer.ID == "" {
 		history.ID = identity.NewID()
@@ -267,6 +308,7 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 	if !f.inStepAt(k, heard, func(int64) {
 		replaceScripts()
 		f.seal.Store(nil)
+		f.adoptOrigin(atStake, found.Origin)
 		f.replaceKeys(data, found.Revision)
 		f.Stream.Restart(history)
 		f.Stream.Relay(nil, found.Stream.DB)
@@ -352,6 +394,8 @@ func (f *Follower) dialMaster(k *Link) (*masterConn, error) {
 	if err != nil {
 		return nil, err
 	}
+	localIP, _, _ := net.SplitHostPort(conn.LocalAddr().String())
+	k.localIP.Store(localIP)
 	return &masterConn{Conn: conn, follower: f, link: k, patience: f.replTimeout}, nil
 }
 

@@ -30,6 +30,9 @@ type Options struct {
 
 	Scripts *scriptstore.Store
 
+	// Files, if set, turns the guard on outside a cluster. A cluster guards its copies in BeforeResync.
+	Files Files
+
 	// Dial connects to the master.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 	// LookUp resolves the master's name.
@@ -144,6 +147,11 @@ type Link struct {
 	failure atomic.Value // a string that says why the last attempt to connect has failed
 
 	lacksCopy atomic.Bool // the server's keys are those of another history, of which this master knows nothing
+
+	consent      atomic.Int32 // a replication.Consent, for the next resync
+	holdsOut     atomic.Bool  // the last attempt has ended with replication.ErrHeld
+	sawBlankCopy bool         // and later ones will too; only for Follow's goroutine
+	localIP      atomic.Value // a string: this end of the last connection
 
 	copied, copySize atomic.Int64 // bytes of the copy of the master's keys that is coming; its size is -1 if unknown
 

@@ -136,6 +136,7 @@ func (s *Store) RewriteLog(aof *persistence.Log) error {
 
 // writeBase writes a new base while the loops keep working. Then it puts the base in place, or discards it after an error.
 func (s *Store) writeBase(aof *persistence.Log, rewrite *persistence.Rewrite, use UsePiece) error {
+	rewrite.WriteOrigin(s.Stream.Origin())
 	rewrite.WriteScripts(s.Scripts.Texts())
 	base := &baseWriter{PieceWriter: rewrite, stats: aof.Stats, startBytes: aof.Stats().CurrentBytes}
 	out := s.paced(base)

@@ -13,8 +13,8 @@ import (
 )
 
 // This file sets keys aside that a full resync is about to replace, and that no other node has. They go
-// into a snapshot, which is smaller than the AOF and which cellserver restore reads. There are never more
-// than two such files, including one that is being written.
+// into a snapshot, which is smaller than the AOF and which cellserver restore reads. In a cluster, there are
+// never more than two such files, including one that is being written.
 
 const (
 	divergedSuffix = ".diverged"
@@ -22,8 +22,9 @@ const (
 )
 
 type divergedFile struct {
-	writing longlock.Mutex                    // the link to a former master may still be at it
-	saved   atomic.Pointer[revision.Revision] // nil: the file does not have the keys in memory
+	writing longlock.Mutex                          // the link to a former master may still be at it
+	saved   atomic.Pointer[revision.Revision]       // nil: the file does not have the keys in memory
+	savedAt atomic.Pointer[persistence.StreamPlace] // the same outside a cluster: see rollback.go
 	path    atomic.Value
 }
 
@@ -47,7 +48,7 @@ func (s *Store) SetKeysAside() error {
 		return nil
 	}
 	path := snapshotPath(c) + divergedSuffix
-	if err := s.writeDiverged(path, own); err != nil {
+	if err := s.writeDiverged(path); err != nil {
 		return fmt.Errorf("this node has changes that its master lacks, and cannot set them aside: %w. Make room, or give them up: "+
 			"stop it, remove %s and %s, and start it", err, c.AppendDirname, c.DBFilename)
 	}
@@ -59,11 +60,18 @@ func (s *Store) SetKeysAside() error {
 	return nil
 }
 
-func (s *Store) writeDiverged(path string, own revision.Revision) error {
+func (s *Store) writeDiverged(path string) error {
 	if err := s.Disk.Rename(path, path+olderSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	file, err := persistence.NewSnapshot(s.Disk, path, persistence.RDBHeader{ClockNanos: s.Clock.Now(), Version: identity.RedisVersion, Revision: own})
+	return s.writeAside(path)
+}
+
+// writeAside writes a snapshot that no start loads.
+func (s *Store) writeAside(path string) error {
+	file, err := persistence.NewSnapshot(s.Disk, path, persistence.RDBHeader{
+		ClockNanos: s.Clock.Now(), Version: identity.RedisVersion, Revision: s.Stream.Revision(), Origin: s.Stream.Origin(),
+	})
 	if err != nil {
 		return err
 	}

@@ -104,6 +104,7 @@ func (l *load) run() (*persistence.Log, error) {
 	} else if !found.Revision.IsZero() {
 		l.store.alone.Store(&aloneRun{found.Revision, l.data.ExactChanges()})
 	}
+	l.findOrigin(found, fromLog)
 	l.warnOfOtherNames(found.ClockNanos)
 	if !fromLog {
 		l.passOverAOF()

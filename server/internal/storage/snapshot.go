@@ -165,6 +165,7 @@ func (p *Snapshots) write(changes uint64, use UsePiece) error {
 		shadow = p.store.Stream.Shadow()
 		edits = shadow.Edits()
 		header.Stream = p.store.SnapshotPlace() // read before the keys are, which may then include later changes
+		header.Origin = p.store.Stream.Origin()
 		header.Revision = p.store.revisionAt(changes)
 		header.Stream.SkipsStrings = p.store.Config().LimitsOnly
 	}); err != nil {

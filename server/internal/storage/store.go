@@ -71,6 +71,7 @@ type Store struct {
 
 	alone    atomic.Pointer[aloneRun] // nil in a cluster, and if the keys are from none
 	diverged divergedFile
+	followed followedFile
 
 	includedAOF atomic.Value // a folder, since CONFIG SET can change dir: see includesAOF
 

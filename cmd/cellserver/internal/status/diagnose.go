@@ -48,7 +48,7 @@ func (g group) problemsOf(n *node, lacksMajority bool) (found []*problem) {
 	if lacksMajority || hasKind(found, "behind_replica") {
 		effects = []string{"not_ready"}
 	}
-	if hasKind(found, "masterauth") {
+	if hasKind(found, "masterauth") || hasKind(found, "holds_out") {
 		effects = []string{"not_ready", "cut_off", "link_down"}
 	}
 	return slices.DeleteFunc(found, func(p *problem) bool { return slices.Contains(effects, p.Kind) })
@@ -193,7 +193,7 @@ func (g group) notes() []string {
 		add(n.info.Int("evicted_keys") > 0 && checkMemory(n) == nil, "has room now, but has evicted "+evicted(n)+" since its start.")
 		add(n.info.Int("evicted_clients") > 0 && checkEvictedClients(n) == nil && !hasKind(ownProblems(n), "evicted_clients"),
 			"has closed "+describe.Plural(n.info.Int("evicted_clients"), "client")+" for lack of memory since its start.")
-		add(n.info["diverged_file"] != "", "had changes that its master lacks, and has set them aside in "+n.info["diverged_file"]+
+		add(n.info["diverged_file"] != "", "may have had changes that its master lacks, and has set its keys aside in "+n.info["diverged_file"]+
 			". See docs/operate/runbooks.md#keys-that-were-set-aside")
 		add(n.info["budgets_at_risk"] == "1", "has neither an AOF nor a replica, so a crash would lose changes to plans and budgets.")
 		add(n.self().MovingSlots > 0, "is moving "+describe.Plural(int64(n.self().MovingSlots), "slot")+".")
