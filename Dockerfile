@@ -4,11 +4,10 @@
 #     mkdir -p ~/.cellserver/passwords && chmod 700 ~/.cellserver
 #     echo PASSWORD >~/.cellserver/passwords/default
 #     docker run -p 6379:6379 -v ~/.cellserver/passwords:/etc/passwords:ro \
-#         -v cellserver:/data cellserver --include /etc/durable.conf --password-dir /etc/passwords
+#         -v cellserver:/data cellserver --password-dir /etc/passwords
 #
 # Without a password protected-mode turns away everyone outside the container. What follows the image's name are directives; a
-# configuration file goes to /etc/cellserver.conf. /etc/durable.conf turns on the append-only file, which plans and budgets need
-# to survive a crash. The entry point leaves it out, because it would override your own file's settings.
+# configuration file goes to /etc/cellserver.conf.
 #
 # It also takes the commands and health checks of Redis's image: see "Replacing a Redis image" in docs/operate/server.md.
 #

@@ -19,6 +19,7 @@ func TestCellserverConf(t *testing.T) {
 	if len(c.Notes) > 0 {
 		t.Error(c.Notes)
 	}
+	defaults.TurnOnDefaultAOF()
 	content, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -26,8 +27,8 @@ func TestCellserverConf(t *testing.T) {
 	for i := range directives {
 		d := &directives[i]
 		documented := c.Given(d.name)
-		if d.givenMatters { // commented out
-			documented = !documented && strings.Contains(string(content), "\n#"+d.name+" "+d.value+"\n")
+		if d.givenMatters || d.usual != "" { // commented out
+			documented = !documented && strings.Contains(string(content), "\n#"+d.name+" "+d.get(&defaults)+"\n")
 		}
 		if effective := d.field != nil && !d.hidden; documented != effective {
 			t.Errorf("%s: documented: %v, takes effect: %v", d.name, documented, effective)

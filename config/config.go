@@ -103,7 +103,8 @@ type Storage struct {
 	DBFilename               string
 	LimitsOnly               bool // plain strings are refused, and left out of files and of a master's stream
 	StopWritesOnBGSaveError  bool
-	AppendOnly               bool // false keeps a server from going on with an existing AOF only if it is Given
+	AppendOnly               bool // false keeps the AOF off only if it is Given, or Save is empty: see TurnOnDefaultAOF
+	HasDefaultAOF            bool // AppendOnly is true although nobody has asked for it
 	AppendDirname            string
 	AppendFilename           string
 	AppendFsync              string  // everysec, always or no

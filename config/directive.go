@@ -10,6 +10,7 @@ type directive struct {
 	field  func(c *Config) any       // points to the field that it fills; nil: it has no effect
 	when   changing                  // whether CONFIG SET may change it
 	help   string                    // for --help, which lists the directives that have it
+	usual  string                    // for --help, where the default depends on other directives
 	note   func(value string) string // for the log, where the value is accepted but not obeyed; empty: obeyed
 	hidden bool                      // shown only when asked for by name, and not documented
 	secret bool                      // the value is a password, or the name that belongs to one

@@ -37,6 +37,7 @@
 //
 //	source.go                      where a line of the configuration is
 //	config.go                      the values
+//	durable.go                     the default AOF, and the defaults that come with it
 //	values.go                      a field of them as text, and back
 //	kinds.go lists.go              what words a directive takes
 //	directive.go                   a row of the table

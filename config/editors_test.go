@@ -217,7 +217,10 @@ func TestRewriteBeforeInclude(t *testing.T) {
 			t.Fatal(err)
 		}
 		again := Default()
-		if err := again.Load([]string{c.File}, nil); err != nil || len(changed(&again, now)) > 0 {
+		err := again.Load([]string{c.File}, nil)
+		again.TurnOnDefaultAOF()
+		now.TurnOnDefaultAOF()
+		if err != nil || len(changed(&again, now)) > 0 {
 			t.Error(values, err, changed(&again, now))
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -74,15 +75,16 @@ func (r *reader) readStdin() error {
 // asks for nothing.
 func (r *reader) summarize() {
 	var missing, inert []string
+	condition := r.config.WritesEveryCall()
 	for _, d := range r.given {
 		value := d.get(r.config)
 		switch {
-		case r.config.SyncReplicas > 0 && (d.name == "aof-min-ttl" || d.name == "aof-slack-percent" || d.name == "sync-replicas"):
+		case condition != "" && slices.Contains(SkippingDirectives, d.name):
 			if r.config.AOFMinTTLSeconds > 0 {
-				r.note("aof-min-ttl has no effect while sync-replicas is set: the AOF gets every change")
+				r.note("aof-min-ttl has no effect while " + condition + ": the AOF gets every change")
 			}
 			if r.config.AOFSlackPercent > 0 {
-				r.note("aof-slack-percent has no effect while sync-replicas is set: the AOF gets every change")
+				r.note("aof-slack-percent has no effect while " + condition + ": the AOF gets every change")
 			}
 		case d.broken != nil:
 			r.config.Warnings = append(r.config.Warnings, d.warning())

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -8,7 +9,7 @@ import (
 )
 
 // Default returns the configuration of a server that is given none: Redis's values, but on loopback only,
-// and without stop-writes-on-bgsave-error.
+// and without stop-writes-on-bgsave-error. A server then calls TurnOnDefaultAOF.
 func Default() Config {
 	c := Config{}
 	for i := range directives {
@@ -91,8 +92,8 @@ func Options() []Option {
 			continue
 		}
 		option := Option{Name: "--" + d.name, Help: d.help}
-		if d.value != "" {
-			option.Help += " (default " + d.value + ")"
+		if value := cmp.Or(d.usual, d.value); value != "" {
+			option.Help += " (default " + value + ")"
 		}
 		if few, is := d.kind.(fewWords); is {
 			option.Words = few.words()

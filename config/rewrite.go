@@ -27,6 +27,10 @@ func (c *Config) Rewrite(users []string) error {
 	if err := said.Load([]string{c.File}, nil); err != nil {
 		return err
 	}
+	// Both are compared as a start would complete them, so the default AOF is not spelled out.
+	c = c.Clone()
+	c.TurnOnDefaultAOF()
+	said.TurnOnDefaultAOF()
 	rewritten, err := c.rewrite(content, &said, users)
 	if err != nil || bytes.Equal(rewritten, content) {
 		return err
@@ -45,6 +49,9 @@ func (c *Config) rewrite(content []byte, said *Config, users []string) ([]byte, 
 		return nil, err
 	}
 	for _, d := range c.differences(said) {
+		if d.usual != "" && !c.Given(d.name) {
+			continue // it follows from other directives, and is written below if it would not
+		}
 		lines := d.linesIn(c)
 		if d.name == "save" && len(text.at["save"]) == 0 && said.given["save"] {
 			lines = slices.Insert(lines, 0, `save ""`) // those of an included file would stay
@@ -59,6 +66,7 @@ func (c *Config) rewrite(content []byte, said *Config, users []string) ([]byte, 
 	if err := (&reader{config: &result}).read(c.File, []byte(text.String())); err != nil {
 		return nil, err
 	}
+	result.TurnOnDefaultAOF() // so that a new save "" does not turn the AOF off at the next start
 	for _, d := range c.differences(&result) {
 		if d.name == "save" {
 			text.added = append(text.added, `save ""`)

@@ -65,6 +65,7 @@ func (c *Config) With(pairs []Pair, protectedToo bool) (*Config, error) {
 		}
 		next.markGiven(d)
 	}
+	next.leaveDefaultAOF()
 	return next, nil
 }
 

@@ -25,8 +25,7 @@ services:
        'mkdir -p -m 700 /dev/shm/passwords; printf %s "$$REDISCLI_AUTH" >/dev/shm/passwords/default; exec "$$0" "$$@"',
        "docker-entrypoint.sh"]
     command:
-      ["--include", "/etc/durable.conf", "--policy-file", "/etc/policies/policies.conf",
-       "--password-dir", "/dev/shm/passwords"]
+      ["--policy-file", "/etc/policies/policies.conf", "--password-dir", "/dev/shm/passwords"]
     volumes:
       - data:/data
       - {type: bind, source: "${POLICIES:-.}", target: /etc/policies, read_only: true}

@@ -12,7 +12,7 @@ x-node: &node
   entrypoint:
     ["/bin/sh", "-ec",
      'mkdir -p -m 700 /dev/shm/passwords; printf %s "$$REDISCLI_AUTH" >/dev/shm/passwords/default; exec "$$0" "$$@"',
-     "/cellserver", "/etc/cellserver.conf", "--include", "/etc/durable.conf", "--bind", "*", "-::*",
+     "/cellserver", "/etc/cellserver.conf", "--bind", "*", "-::*",
      "--cluster-enabled", "yes", "--cluster-nodes", "node1:6379 node2:6379 node3:6379", "--cluster-node-timeout", "3000",
      "--standalone-port", "6380",
      "--password-dir", "/dev/shm/passwords"]

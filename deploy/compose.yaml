@@ -17,8 +17,7 @@ services:
        'mkdir -p -m 700 /dev/shm/passwords; printf %s "$$REDISCLI_AUTH" >/dev/shm/passwords/default; exec "$$0" "$$@"',
        "docker-entrypoint.sh"]
     command:
-      ["--include", "/etc/durable.conf", "--policy-file", "/etc/policies/policies.conf",
-       "--password-dir", "/dev/shm/passwords"]
+      ["--policy-file", "/etc/policies/policies.conf", "--password-dir", "/dev/shm/passwords"]
     ports: ["127.0.0.1:6379:6379"]
     volumes:
       - data:/data

@@ -30,6 +30,9 @@ type disk struct {
 	baseSeq  int64 // highest used
 	incrSeq  int64
 
+	// prepare is nil once the folder has been opened: see FailingLog.
+	prepare func() error
+
 	// file is the increment being written, or nil if the last one was abandoned. Its first size bytes are complete blocks, and
 	// the first synced bytes of those are safe.
 	file    vfs.File

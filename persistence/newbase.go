@@ -78,10 +78,15 @@ func (d *disk) baseTemp() string { return d.place.path(vfs.TempPrefix + d.place.
 func (d *disk) replaceIncrement(clockNanos int64) error {
 	d.dropIncrement()
 	d.earlierBytes = 0
-	if d.lost {
-		if err := d.claim(); err != nil {
-			return err
-		}
+	var err error
+	switch {
+	case d.prepare != nil:
+		err = d.openLate()
+	case d.lost:
+		err = d.claim()
+	}
+	if err != nil {
+		return err
 	}
 	return d.startIncrement(clockNanos)
 }

@@ -8,12 +8,7 @@ import (
 // OpenLog continues a log where it ended. If there is none (found is nil), or only one in the old single-file format, the log
 // waits for a first rewrite: see RewriteDue. The log has the folder to itself until Close.
 func OpenLog(place Place, settings Settings, found *Loaded, nowNanos int64) (*Log, error) {
-	l := &Log{place: place, settings: settings, schedule: schedule{rewriteWait: retryEvery}}
-	l.writesThrough = func() bool { return false }
-	l.free.L = &l.mu
-	l.always.Store(settings.Policy == Always)
-	l.tell(nowNanos)
-	l.disk.place = &l.place
+	l := newLog(place, settings, nowNanos)
 	err := l.disk.claim()
 	if err != nil {
 		return nil, err
@@ -34,6 +29,45 @@ func OpenLog(place Place, settings Settings, found *Loaded, nowNanos int64) (*Lo
 	l.updateSizes()
 	l.disk.locks = &l.logLocks
 	return l, nil
+}
+
+// FailingLog stands in for a log that could not be opened because of cause. It behaves like a log whose
+// disk has failed, so it asks for rewrites until one succeeds. Each calls prepare and opens the folder
+// first, until that has worked once. The files stay as they are until a new base replaces them.
+func FailingLog(place Place, settings Settings, cause error, prepare func() error, nowNanos int64) *Log {
+	l := newLog(place, settings, nowNanos)
+	l.err = cause
+	l.disk.waiting, l.disk.prepare = true, prepare
+	l.updateSizes()
+	l.disk.locks = &l.logLocks
+	return l
+}
+
+func newLog(place Place, settings Settings, nowNanos int64) *Log {
+	l := &Log{place: place, settings: settings, schedule: schedule{rewriteWait: retryEvery}}
+	l.writesThrough = func() bool { return false }
+	l.free.L = &l.mu
+	l.always.Store(settings.Policy == Always)
+	l.tell(nowNanos)
+	l.disk.place = &l.place
+	return l
+}
+
+// openLate opens the folder of a FailingLog.
+func (d *disk) openLate() error {
+	if err := d.prepare(); err != nil {
+		return err
+	}
+	if err := d.claim(); err != nil {
+		return err
+	}
+	if _, err := d.begin(); err != nil {
+		err = errors.Join(err, d.unlock()) // the next prepare may need the lock
+		d.lock = nil
+		return err
+	}
+	d.prepare = nil
+	return nil
 }
 
 // begin makes the disk wait for the first rewrite. It overwrites nothing: a log that was turned off remains valid until the

@@ -9,9 +9,9 @@ type Snapshot struct {
 	writer *RDBWriter
 }
 
-// NewSnapshot begins a snapshot.
+// NewSnapshot begins a snapshot. The caller must keep other processes from beginning one at that path.
 func NewSnapshot(fsys vfs.FS, path string, header RDBHeader) (*Snapshot, error) {
-	file, err := vfs.NewSharedReplacement(fsys, path)
+	file, err := vfs.NewReplacement(fsys, path)
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,8 @@ var appliers = []applier{
 		})
 		return nil
 	}},
-	{[]string{"appendonly"}, func(s *Server, next *Config) error { return s.store.ApplyAppendOnly(next) }},
+	{[]string{"dir", "save", "appendonly"}, func(s *Server, next *Config) error { return s.store.LockDir(next) }},
+	{[]string{"dir", "appendonly"}, func(s *Server, next *Config) error { return s.store.ApplyAppendOnly(next) }},
 	{[]string{"maxmemory"}, (*Server).applyMaxMemory},
 	{[]string{"dir", "dbfilename", "save"}, func(s *Server, next *Config) error {
 		s.store.Snapshots.TryOut(next)
@@ -77,7 +78,7 @@ var appliers = []applier{
 }
 
 // skippingDirectives are applied by configSet, since that takes the shards.
-var skippingDirectives = applier{directives: []string{"aof-min-ttl", "aof-slack-percent", "sync-replicas"}}
+var skippingDirectives = applier{directives: config.SkippingDirectives}
 
 // applyClusterAnnounce changes the address that this node announces, if it is in cluster mode.
 func (s *Server) applyClusterAnnounce(next *Config) error {

@@ -282,7 +282,7 @@ var dialogues = map[string]dialogue{
 	},
 	"config": {
 		{"CONFIG GET maxclients", `["maxclients" "10000"]`},
-		{"CONFIG GET save appendonly", `["save" "3600 1 300 100 60 10000" "appendonly" "no"]`},
+		{"CONFIG GET save appendonly", `["save" "3600 1" "appendonly" "yes"]`},
 		{"CONFIG GET nosuch", "[]"},
 		{"CONFIG GET BIND", `["BIND" "127.0.0.1"]`},
 		{"CONFIG GET", "-ERR wrong number of arguments for 'config|get' command"},

@@ -23,7 +23,7 @@ func VersionLine() string {
 	return fmt.Sprintf("Redis server v=%s sha=%s:%d malloc=go bits=%d build=%x cellserver=%s", identity.RedisVersion, revision, dirty, strconv.IntSize, id, Version)
 }
 
-// DefaultConfig returns the configuration of a server without any settings: Redis's defaults, on loopback only.
+// DefaultConfig returns the configuration of a server without any settings. New adds the default AOF to it.
 func DefaultConfig() Config { return config.Default() }
 
 // Ping asks the server that a configuration starts on this machine whether it is well: nil means that it serves. It takes the cheapest

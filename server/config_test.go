@@ -75,8 +75,8 @@ func TestConfigSetIsUndone(t *testing.T) {
 
 func TestProtectedDirectives(t *testing.T) {
 	parallel(t)
-	folder := t.TempDir()
 	for _, allowed := range []string{"yes", "local"} {
+		folder := t.TempDir()
 		c := dial(t, startServer(t, func(c *Config) { c.EnableProtectedConfigs = allowed }))
 		if got := c.do("CONFIG", "SET", "dir", folder, "dbfilename", "x"); got != "OK" {
 			t.Error(allowed, got)

@@ -153,14 +153,14 @@ func TestOptionsOfSignals(t *testing.T) {
 		saves    bool
 		ends     bool
 	}{
-		{"save 3600 1", "SIGTERM", false, true, true},
+		{"appendonly no", "SIGTERM", false, true, true},
 		{"save \"\"", "SIGTERM", false, false, true},
 		{"save \"\"\nshutdown-on-sigterm save", "SIGTERM", false, true, true},
 		{"save \"\"\nshutdown-on-sigterm save", "SIGINT", false, false, true},
 		{"save \"\"\nshutdown-on-sigint now save", "SIGINT", false, true, true},
-		{"save 3600 1\nshutdown-on-sigterm nosave", "SIGTERM", false, false, true},
-		{"save 3600 1", "SIGTERM", true, false, false},
-		{"save 3600 1\nshutdown-on-sigterm force", "SIGTERM", true, false, true},
+		{"appendonly no\nshutdown-on-sigterm nosave", "SIGTERM", false, false, true},
+		{"appendonly no", "SIGTERM", true, false, false},
+		{"appendonly no\nshutdown-on-sigterm force", "SIGTERM", true, false, true},
 	}
 	for _, row := range rows {
 		s, logged := startLogged(t, func(c *Config) { readLines(t, c, row.lines) })
@@ -190,7 +190,7 @@ func TestOptionsOfSignals(t *testing.T) {
 func TestSecondSignalChangesNothing(t *testing.T) {
 	parallel(t)
 	s := startServer(t, func(c *Config) {
-		readLines(t, c, "save 3600 1")
+		readLines(t, c, "save 3600 1\nappendonly no")
 		c.LogFile = filepath.Join(c.Dir, "log")
 	})
 	client := dial(t, s)

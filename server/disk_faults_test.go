@@ -11,7 +11,11 @@ import (
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
-func withSavePoint(c *Config) { c.Save = []config.SavePoint{{Seconds: 3600, Changes: 1}} }
+// withSavePoint makes a server that has only snapshots.
+func withSavePoint(c *Config) {
+	withoutAOF(nil)(c)
+	c.Save = []config.SavePoint{{Seconds: 3600, Changes: 1}}
+}
 
 // TestFailingSnapshots stop decisions only where that is asked for, and changes only if nothing saves them.
 func TestFailingSnapshots(t *testing.T) {
@@ -22,10 +26,10 @@ func TestFailingSnapshots(t *testing.T) {
 		stopWrites       string
 		decision, change string
 	}{
-		"default":          {false, "", "[0 *", unsaved},
-		"default with AOF": {true, "", "[0 *", "OK"},
-		"no":               {false, "no", "[0 *", "OK"},
-		"yes with AOF":     {true, "yes", stopped, stopped},
+		"snapshots":    {false, "", "[0 *", unsaved},
+		"with AOF":     {true, "", "[0 *", "OK"},
+		"no":           {false, "no", "[0 *", "OK"},
+		"yes with AOF": {true, "yes", stopped, stopped},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T) {

@@ -13,9 +13,7 @@ import (
 // of the policy file does not wake them.
 func (s *Server) keepCheckingDurability() {
 	for s.standBy(time.Second, durability.Grace/2) {
-		if !s.endsSoon() { // a shutdown lets the replicas go
-			s.durability.Check(s.clock.Uptime())
-		}
+		s.durability.Check(s.clock.Uptime())
 	}
 }
 
@@ -28,17 +26,9 @@ func (s *Server) noteCalendar(limit *gcra.Limit) {
 
 func (s *Server) durabilityState() durability.State {
 	view := s.view.Load()
-	state := durability.State{
+	return durability.State{
 		IsMaster:   !s.isReplica() && (view == nil || view.Census.Own > 0),
 		HasBudgets: s.policies.HasCalendarLimits() || slices.ContainsFunc(s.stats.Loops, (*stats.Published).HasAssignments),
 		HasAOF:     s.store.AOF() != nil,
 	}
-	for _, replica := range s.replicas.standings(s.clock.Now()) {
-		if replica.phase == isOnline {
-			state.OnlineReplicas++
-		} else {
-			state.SyncingReplicas++
-		}
-	}
-	return state
 }

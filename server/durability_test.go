@@ -20,13 +20,13 @@ func awaitRisk(t *testing.T, s *Server, want bool) {
 	})
 }
 
-// withoutCalendar gives the server a policy file in which no limit follows the calendar.
+// withoutCalendar gives the server no AOF, and a policy file in which no limit follows the calendar.
 func withoutCalendar(t *testing.T) func(*Config) {
 	path := filepath.Join(t.TempDir(), "policies.conf")
 	if err := os.WriteFile(path, []byte("api minute 5/1m\napi:pro minute 50/1m\nstreams open 5 concurrent\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return func(c *Config) { c.PolicyFile = path }
+	return withoutAOF(func(c *Config) { c.PolicyFile = path })
 }
 
 func TestWhatCountsAsABudget(t *testing.T) {
@@ -70,14 +70,15 @@ func TestRiskBeginsAndEnds(t *testing.T) {
 	step(c, "CL.UNASSIGN acme ALL", false)
 	step(c, "CL.ASSIGN acme PLAN pro", true)
 
-	replica := startServer(t, withShippedPolicies(t))
+	replica := startServer(t, withoutAOF(withShippedPolicies(t)))
 	follower := dial(t, replica)
 	awaitRisk(t, replica, true) // by its file alone
-	step(follower, "REPLICAOF 127.0.0.1 "+strconv.Itoa(s.config().Port), false)
+	step(follower, "REPLICAOF 127.0.0.1 "+strconv.Itoa(s.config().Port), true)
+	linkIsUp(t, replica)
+	awaitRisk(t, s, true) // a replica is no protection
 	awaitRisk(t, replica, false)
-	step(follower, "REPLICAOF NO ONE", true)
 	step(c, "CONFIG SET appendonly yes", false)
-	eventually(t, "three warnings", func() bool { return strings.Count(logged(), "Run CONFIG SET appendonly yes") == 3 })
+	eventually(t, "two warnings", func() bool { return strings.Count(logged(), "Run CONFIG SET appendonly yes") == 2 })
 }
 
 func TestLoadedAssignmentsAreAtRisk(t *testing.T) {
@@ -85,8 +86,8 @@ func TestLoadedAssignmentsAreAtRisk(t *testing.T) {
 	first := startServer(t, withoutCalendar(t))
 	c := dial(t, first)
 	c.expect("CL.ASSIGN acme PLAN pro", "OK")
-	c.expect("SAVE", "OK")
-	awaitRisk(t, startServer(t, func(c *Config) { c.Dir = first.config().Dir }), true)
+	stopServer(t, first)
+	awaitRisk(t, startServer(t, withoutAOF(func(c *Config) { c.Dir = first.config().Dir })), true)
 }
 
 // TestNodeWithoutSlotsIsNotAtRisk: it is a master only until it joins a cluster as a replica.
@@ -94,7 +95,7 @@ func TestNodeWithoutSlotsIsNotAtRisk(t *testing.T) {
 	parallel(t)
 	s := startServer(t, func(c *Config) {
 		inCluster(c)
-		withShippedPolicies(t)(c)
+		withoutAOF(withShippedPolicies(t))(c)
 	})
 	awaitRisk(t, s, false)
 	dial(t, s).expect("CLUSTER ADDSLOTSRANGE 0 16383", "OK")

@@ -251,7 +251,7 @@ func TestResumeInOtherDatabase(t *testing.T) {
 	master, redis := startRedisMaster(t)
 	host, port, _ := net.SplitHostPort(master)
 	dir := t.TempDir()
-	configure := func(c *Config) { c.Dir, c.ReplicaOf = dir, host+" "+port }
+	configure := withoutAOF(func(c *Config) { c.Dir, c.ReplicaOf = dir, host+" "+port })
 	mustRun(redis, "SET k $LIMIT; SELECT 20")
 	keepsLimit := func(t *testing.T, s *Server) {
 		t.Helper()
@@ -279,7 +279,7 @@ func TestOtherKeysOutlastRestart(t *testing.T) {
 	parallel(t)
 	master, redis := startRedisMaster(t)
 	dir := t.TempDir()
-	configure := func(c *Config) { c.Dir, c.ReplicaOf = dir, strings.Replace(master, ":", " ", 1) }
+	configure := withoutAOF(func(c *Config) { c.Dir, c.ReplicaOf = dir, strings.Replace(master, ":", " ", 1) })
 	t.Run("before", func(t *testing.T) {
 		s := startServer(t, configure)
 		linkIsUp(t, s)

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"net"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -68,10 +69,13 @@ func emptyFile(t *testing.T) string {
 	return file.String()
 }
 
+// syncedOffset is what a replica with an AOF adds to an acknowledgement. It depends on the disk's progress.
+var syncedOffset = regexp.MustCompile(` "FACK" "\d+"`)
+
 // expect reads a command, and answers it.
 func (m fakeMaster) expect(command, answer string) {
 	m.t.Helper()
-	if got := m.reply(); got != command {
+	if got := syncedOffset.ReplaceAllString(m.reply(), ""); got != command {
 		m.t.Fatalf("got %s, want %s", got, command)
 	}
 	m.send(answer)

@@ -1,8 +1,10 @@
 package server
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -22,11 +24,11 @@ func runIn(t *testing.T, dir, args string, dialogue ...string) string {
 	c := dial(t, s)
 	for i := 0; i < len(dialogue); i += 2 {
 		c.send(dialogue[i] + "\r\n") // inline, so that it can have quotes
-		c.expectReplies(dialogue[i], dialogue[i+1])
+		if got := c.reply(); !fits(dialogue[i+1], got) {
+			t.Errorf("%s: got %s, want %s", dialogue[i], got, dialogue[i+1])
+		}
 	}
-	if err := s.Shutdown(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	stopServer(t, s)
 	defer os.Remove(filepath.Join(dir, s.config().LogFile))
 	return logged()
 }
@@ -51,27 +53,41 @@ func TestAOFOfRunningServerIsLeftAlone(t *testing.T) {
 	first := startServer(t, withLog("everysec", nil))
 	dir := first.config().Dir
 	dial(t, first).expect("INCRBY n 10", "10")
-	log := runIn(t, dir, "--save", "INCR n", "1", "CONFIG SET appendonly yes",
-		"-ERR CONFIG SET failed (possibly related to argument 'appendonly') - Unable to turn on AOF. Check server logs.")
-	if !strings.Contains(log, "because another process uses it") {
+	log := runIn(t, dir, "--save", "INCR n", "1", "CONFIG SET appendonly yes", "-ERR CONFIG SET failed * another server *",
+		"CONFIG SET save \"60 1\"", "-ERR CONFIG SET failed * another server *", "SAVE", "-ERR")
+	if !strings.Contains(log, "has an AOF, which was not loaded") {
 		t.Error(log)
 	}
-	if err := first.Shutdown(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	stopServer(t, first)
 	runIn(t, dir, "", "INCR n", "11")
 }
 
-func TestRewriteKeepsTheAOFOff(t *testing.T) {
+// TestRewriteKeepsWhatIsSaved: after CONFIG REWRITE, the next start saves as the running server did.
+func TestRewriteKeepsWhatIsSaved(t *testing.T) {
 	parallel(t)
-	dir := t.TempDir()
-	file := filepath.Join(dir, "cellserver.conf")
-	if err := os.WriteFile(file, []byte("save \"\"\n"), 0o600); err != nil {
-		t.Fatal(err)
+	const redisPoints = "3600 1 300 100 60 10000"
+	for _, row := range []struct{ before, change, save, appendonly, minTTL, added string }{
+		{"", "timeout 0", "3600 1", "yes", "5", ""},
+		{"", `save ""`, "", "yes", "5", `save "" appendonly yes aof-min-ttl 5`},
+		{"", "appendonly no", redisPoints, "no", "0", "appendonly no"},
+		{"", "appendonly yes", redisPoints, "yes", "0", "appendonly yes"},
+		{"", "aof-min-ttl 0", "3600 1", "yes", "0", "aof-min-ttl 0"},
+		{"save 60 1\naof-min-ttl 9", "appendonly yes", "60 1", "yes", "9", "appendonly yes"},
+		{`save ""`, "timeout 0", "", "no", "0", ""},
+		{`save ""`, "appendonly yes", "", "yes", "0", "appendonly yes"},
+	} {
+		dir := t.TempDir()
+		file := filepath.Join(dir, "cellserver.conf")
+		replaceFile(t, file, row.before+"\n")
+		query, want := "CONFIG GET save appendonly aof-min-ttl", fmt.Sprintf(`["save" %q "appendonly" %q "aof-min-ttl" %q]`, row.save, row.appendonly, row.minTTL)
+		runIn(t, dir, file, "CONFIG SET "+row.change, "OK", query, want, "CONFIG REWRITE", "OK")
+		runIn(t, dir, file, query, want)
+		text, _ := os.ReadFile(file)
+		added := regexp.MustCompile(`(?m)^(save|appendonly|aof-).*`).FindAllString(strings.TrimPrefix(string(text), row.before), -1)
+		if strings.Join(added, " ") != row.added {
+			t.Errorf("%+v: the file is\n%s", row, text)
+		}
 	}
-	runIn(t, dir, file, "CONFIG REWRITE", "OK", "CONFIG SET appendonly yes", "OK", "INCR n", "1")
-	runIn(t, dir, file, "INCR n", "2", "CONFIG SET appendonly no", "OK", "CONFIG REWRITE", "OK")
-	runIn(t, dir, file, "INCR n", "1")
 }
 
 func TestForgottenSettingIsReported(t *testing.T) {
@@ -100,8 +116,10 @@ func TestEndOfSavingIsReported(t *testing.T) {
 		args, change string
 		warnings     int
 	}{
-		{"../deploy/durable.conf", "appendonly no", 1},
-		{"", `save ""`, 1},
+		{"../deploy/durable.conf", "appendonly no", 0},
+		{"", "appendonly no", 0},
+		{"", `save ""`, 0},
+		{"--appendonly no", `save ""`, 1},
 		{"--appendonly yes", `appendonly no save ""`, 1},
 		{"--appendonly yes", "appendonly no", 0},
 		{"", `save "" appendonly yes`, 0},

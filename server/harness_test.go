@@ -121,6 +121,14 @@ func newServerOn(t testing.TB, disk vfs.FS, configure func(*Config)) *Server {
 	return s
 }
 
+// stopServer ends a server cleanly, before the test does.
+func stopServer(t testing.TB, s *Server) {
+	t.Helper()
+	if err := s.Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // serve runs a server and stops it when the test ends.
 func serve(t testing.TB, s *Server) {
 	t.Helper()

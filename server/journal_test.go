@@ -1,7 +1,6 @@
 package server
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/vfs"
 )
 
 // withLog turns the append-only file on, under a policy.
@@ -20,6 +18,18 @@ func withLog(policy string, configure func(*Config)) func(*Config) {
 			configure(c)
 		}
 		c.AppendOnly, c.AppendFsync, c.Save = true, policy, nil
+	}
+}
+
+// withoutAOF is appendonly no, for tests of snapshots.
+func withoutAOF(configure func(*Config)) func(*Config) {
+	return func(c *Config) {
+		if configure != nil {
+			configure(c)
+		}
+		if err := c.Load([]string{"--appendonly", "no"}, nil); err != nil {
+			panic(err)
+		}
 	}
 }
 
@@ -58,11 +68,10 @@ func TestLogBringsKeysBack(t *testing.T) {
 // TestLogTakesSnapshotOver: a server that had snapshots keeps its keys when the log is turned on at a start.
 func TestLogTakesSnapshotOver(t *testing.T) {
 	parallel(t)
-	s := startServer(t, nil)
+	s := startServer(t, withoutAOF(nil))
 	c := dial(t, s)
 	c.run("CL.THROTTLE a 15 1 3600")
-	c.run("SAVE")
-	restart(t, s)
+	stopServer(t, s)
 	c = dial(t, startServer(t, func(config *Config) {
 		dir := s.config().Dir
 		withLog("always", nil)(config)
@@ -117,10 +126,7 @@ func TestLogIsForOneServer(t *testing.T) {
 	parallel(t)
 	s := startServer(t, withLog("always", nil))
 	dial(t, s).run("CL.THROTTLE a 15 1 3600")
-	if err := startFails(t, *s.config()); !errors.Is(err, vfs.ErrLocked) {
-		t.Error("a second server:", err)
-	}
-	other := dial(t, startServer(t, func(c *Config) { c.Dir = s.config().Dir }))
+	other := dial(t, startServer(t, func(c *Config) { c.Dir, c.Save = s.config().Dir, nil }))
 	if got := other.run("CONFIG SET appendonly yes"); !strings.HasPrefix(got, "-ERR CONFIG SET failed") {
 		t.Error("a second log:", got)
 	}
@@ -214,7 +220,7 @@ func TestDamagedLogStopsTheStart(t *testing.T) {
 	for i := range 50 {
 		c.run(fmt.Sprintf("CL.THROTTLE k%d 15 1 3600", i))
 	}
-	restart(t, s)
+	stopServer(t, s)
 	files, err := filepath.Glob(filepath.Join(s.config().Dir, s.config().AppendDirname, "*.incr.aof"))
 	if err != nil || len(files) == 0 {
 		t.Fatal("no increments: ", err)

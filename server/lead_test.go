@@ -278,7 +278,7 @@ func TestWaitForDisks(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		s := startServer(t, func(c *Config) { c.Shards, c.AppendOnly = 2, true })
 		replica := startServer(t, func(c *Config) { c.AppendOnly = true })
-		lazy := startServer(t, nil)
+		lazy := startServer(t, withoutAOF(nil))
 		c := dial(t, s)
 		c.run("CL.THROTTLE k 5 1 100")
 		if got := c.run("WAITAOF 1 0 0"); got != "[1 0]" {
@@ -319,7 +319,7 @@ func TestWaitForDisks(t *testing.T) {
 		if got := dial(t, lazy).run("WAITAOF 0 0 0"); !strings.HasPrefix(got, "-ERR WAITAOF cannot be used with replica instances.") {
 			t.Errorf("at a replica: %s", got)
 		}
-		if got := dial(t, startServer(t, nil)).run("WAITAOF 1 0 0"); got != "-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled." {
+		if got := dial(t, startServer(t, withoutAOF(nil))).run("WAITAOF 1 0 0"); got != "-ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled." {
 			t.Errorf("without a log: %s", got)
 		}
 	})
@@ -478,7 +478,7 @@ func TestOldReplicas(t *testing.T) {
 	for _, old := range []bool{false, true} {
 		t.Run(map[bool]string{false: "PSYNC", true: "SYNC"}[old], func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T) {
-				s := startServer(t, func(c *Config) { c.Shards, c.ReplPingReplicaPeriodSeconds = 2, 1000 })
+				s := startServer(t, withoutAOF(func(c *Config) { c.Shards, c.ReplPingReplicaPeriodSeconds = 2, 1000 }))
 				c := dial(t, s)
 				for i := range 5000 {
 					c.run(fmt.Sprintf("CL.THROTTLE k%d 5 1 1000", i))

@@ -60,7 +60,7 @@ func newServerInContainer(t *testing.T, limit int64, configure func(*Config)) (*
 
 func TestDefaultMaxMemoryFollowsTheLimit(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
-		s, container := newServerInContainer(t, 4e9, nil)
+		s, container := newServerInContainer(t, 4e9, withoutAOF(nil))
 		serveLoaded(t, s)
 		resize := func(limit, maxmemory int64, policy string) *client {
 			t.Helper()

@@ -63,7 +63,7 @@ func runAll(t *testing.T, c *client, script string) {
 func TestMinTTLSkipsOnlyShortLivedLimits(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
-		for _, policy := range []string{"always", "everysec"} {
+		for _, policy := range []string{"no", "everysec"} {
 			s, c := startSkipping(t, policy, configure)
 			runAll(t, c, fmt.Sprintf(`
 				CL.THROTTLE lostBucket 19 100 60
@@ -133,7 +133,7 @@ func TestMinTTLSkipsOnlyShortLivedLimits(t *testing.T) {
 
 func TestMinTTLSkippedCallsNeedNoDisk(t *testing.T) {
 	parallel(t)
-	s, c := startSkipping(t, "always", nil)
+	s, c := startSkipping(t, "no", nil)
 	before := s.store.AOF().Stats()
 	runAll(t, c, "CL.THROTTLE a 19 100 60\nCL.THROTTLE b LOG 10 1\nCL.THROTTLE b LOG 10 1")
 	if after := s.store.AOF().Stats(); after != before {
@@ -174,7 +174,7 @@ func TestMinTTLAtRunTime(t *testing.T) {
 	parallel(t)
 	file := filepath.Join(t.TempDir(), "cellserver.conf")
 	replaceFile(t, file, "")
-	s, logged := startLogged(t, func(c *Config) { c.File = file })
+	s, logged := startLogged(t, withoutAOF(func(c *Config) { c.File = file }))
 	c := dial(t, s)
 	expectReplies(t, c, `
 		CONFIG GET aof-min-ttl => ["aof-min-ttl" "0"]

@@ -30,6 +30,7 @@ import (
 func New(config Config) (*Server, error) { return newOn(realMachine, config) }
 
 func newOn(m machine, config Config) (*Server, error) {
+	config.TurnOnDefaultAOF()
 	log, err := logging.NewWithStdout(&config, cmp.Or[io.Writer](m.stdout, os.Stdout))
 	if err != nil {
 		return nil, err
@@ -72,7 +73,6 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 	s.store = s.makeStore()
 	s.migrator = s.makeMigrator()
 	s.tellStart(&config)
-	s.store.AdoptAOF(&config)
 	s.acl = newACL(s.commands)
 	s.health.Options = health.Options{
 		Config: s.config, Users: s.acl, Uptime: s.clock.Uptime, State: s.healthState, Exchange: s.exchangeProfiles,
@@ -112,25 +112,37 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 		return nil, err
 	}
 	s.listeners = listeners
-	if err := s.joinCluster(&config); err != nil {
+	if err := s.takePlace(&config); err != nil {
+		s.store.UnlockDir()
 		s.listeners.CloseAll()
 		return nil, err
+	}
+	s.memory.NoteStartup()
+	process.WritePIDFile(&config, log)
+	s.tellInitialized()
+	return s, nil
+}
+
+// takePlace locks the directory, joins the cluster and makes the loops. It follows the listeners, so that the same command
+// started twice is told of its port first.
+func (s *Server) takePlace(config *Config) error {
+	if err := s.store.LockDir(config); err != nil {
+		return err
+	}
+	if err := s.joinCluster(config); err != nil {
+		return err
 	}
 	process.SetProcessors(config.Shards)
 	process.ChoosePages(config.Shards, s.bounds.Load().Limit)
 	for i := range config.Shards {
 		l, err := s.newLoop(i)
 		if err != nil {
-			s.listeners.CloseAll()
-			return nil, err
+			return err
 		}
 		l.published.Init(len(s.commands.all))
 		s.loops, s.stats.Loops = append(s.loops, l), append(s.stats.Loops, &l.published)
 	}
-	s.memory.NoteStartup()
-	process.WritePIDFile(&config, log)
-	s.tellInitialized()
-	return s, nil
+	return nil
 }
 
 // findShortCalls finds the commands that addShortCalls looks for, by the names that they answer to.

@@ -21,6 +21,7 @@ func (s *Server) Serve() error {
 	defer close(s.ended)
 	defer s.sockets.Close()
 	defer s.tellEnd()
+	defer s.store.UnlockDir()
 	defer process.RemovePIDFile(s.config())
 	defer s.log.Finish()
 	s.store.BeginLoading()

@@ -45,7 +45,7 @@ func (l *loop) requestShutdown(options lifecycle.Options) error {
 func (l *loop) saveBeforeEnd(options lifecycle.Options) (err error) {
 	s := l.server
 	l.exclusively(s.shards.All(), func() {
-		err = s.saveAll(options.Save || len(s.config().Save) > 0, options.Force)
+		err = s.saveAll(options)
 		if err == nil {
 			s.notify(lifecycle.SaveSucceeded{Options: options})
 		}
@@ -104,12 +104,14 @@ func (s *Server) masterHasKeys() bool {
 	return link.IsUp()
 }
 
-// saveAll completes the AOF, if there is one, and takes a snapshot if that is wanted. A snapshot does not make up for the AOF,
-// because the next start would load the AOF. The caller has all shards.
-func (s *Server) saveAll(snapshots, force bool) error {
+// saveAll completes the AOF, if there is one, and takes a snapshot if the keys need that or SAVE asks for it. A snapshot does
+// not make up for the AOF, because the next start would load the AOF. The caller has all shards.
+func (s *Server) saveAll(options lifecycle.Options) error {
 	err := s.store.CompleteLog()
-	if snapshots && (err == nil || force) {
-		if force {
+	// Beside a complete AOF, the snapshot waits until the clients have gone, and may fail.
+	needsSnapshot := len(s.config().Save) > 0 && (err != nil || !s.store.HasCompleteAOF())
+	if (options.Save || needsSnapshot) && (err == nil || options.Force) {
+		if options.Force {
 			s.store.Snapshots.SaveAtEnd(false)
 		}
 		s.log.Notice("Saving the final RDB snapshot before exiting.")

@@ -191,7 +191,7 @@ func TestSlackIsWrittenByAFormerMaster(t *testing.T) {
 
 func TestSlackAtRunTime(t *testing.T) {
 	parallel(t)
-	s, logged := startLogged(t, withLog("always", nil))
+	s, logged := startLogged(t, withLog("everysec", nil))
 	c := dial(t, s)
 	for _, bad := range []string{"-1", "100.5", "0.1%", "0,1", "nan"} {
 		expectReplies(t, c, "CONFIG SET aof-slack-percent "+bad+" => -ERR CONFIG SET failed * between 0 and 100 inclusive, such as 0.1")

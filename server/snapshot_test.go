@@ -119,7 +119,7 @@ func TestSnapshotThatFails(t *testing.T) {
 // TestShutdownThatCannotSave leaves the server at work, unless it is forced.
 func TestShutdownThatCannotSave(t *testing.T) {
 	parallel(t)
-	s := startServer(t, nil)
+	s := startServer(t, withoutAOF(nil))
 	inTheWay := filepath.Join(s.config().Dir, "temp-dump.rdb")
 	if err := os.Mkdir(inTheWay, 0o700); err != nil {
 		t.Fatal(err)
@@ -145,10 +145,10 @@ func TestShutdownThatCannotSave(t *testing.T) {
 // TestDamagedSnapshotStopsTheStart: nothing is served from half of the keys.
 func TestDamagedSnapshotStopsTheStart(t *testing.T) {
 	parallel(t)
-	s := startServer(t, nil)
+	s := startServer(t, withoutAOF(nil))
 	c := dial(t, s)
 	c.run("CL.THROTTLE a 15 30 60")
-	c.run("SAVE")
+	stopServer(t, s)
 	path := filepath.Join(s.config().Dir, s.config().DBFilename)
 	good, err := os.ReadFile(path)
 	if err != nil {
@@ -251,7 +251,7 @@ func TestSnapshotsThatCannotBeSaved(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		if c.inTheWay {
-			if err := os.Mkdir(filepath.Join(dir, "temp-dump.rdb.try"), 0o700); err != nil {
+			if err := os.Mkdir(filepath.Join(dir, "temp-dump.rdb"), 0o700); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -279,7 +279,7 @@ func TestSnapshotsThatCannotBeSaved(t *testing.T) {
 		if got := lines() - c.want; got > 0 != c.inTheWay {
 			t.Errorf("%+v: told %d times after CONFIG SET", c, got)
 		}
-		os.Remove(filepath.Join(dir, "temp-dump.rdb.try")) // for the end
+		os.Remove(filepath.Join(dir, "temp-dump.rdb")) // for the end
 	}
 }
 

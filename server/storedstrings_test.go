@@ -204,9 +204,9 @@ func TestReplicaFetchesStringsThatItSkipped(t *testing.T) {
 		fullSyncs, value string
 	}{{true, "1", "nil"}, {true, "1", "nil"}, {false, "2", `"7"`}, {false, "2", `"7"`}} {
 		t.Run("", func(t *testing.T) {
-			s := newServer(t, func(c *Config) {
+			s := newServer(t, withoutAOF(func(c *Config) {
 				c.Dir, c.LimitsOnly, c.ReplicaOf = dir, run.limitsOnly, strings.Replace(address(master), ":", " ", 1)
-			})
+			}))
 			serveLoaded(t, s)
 			linkIsUp(t, s)
 			replica := dial(t, s)

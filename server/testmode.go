@@ -23,7 +23,7 @@ func debugAdvanceClock(l *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	switch c := s.config(); {
 	case !c.TestMode:
 		w.Error(errNoTestMode)
-	case c.ClusterEnabled || c.AppendOnly || len(c.Save) > 0 || s.isReplica() || replicas > 0:
+	case c.ClusterEnabled || c.Saves() || s.isReplica() || replicas > 0:
 		w.Error("ERR the clock advances only on a single server without save and appendonly")
 	case !isNumber || millis < 0 || millis > latestTestTime.Sub(time.Unix(0, s.clock.Now())).Milliseconds():
 		w.Error("ERR the time must be whole milliseconds from 0, and end before the year 2150")

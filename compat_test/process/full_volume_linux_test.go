@@ -29,16 +29,23 @@ type volumeNode struct {
 	arguments     []string
 }
 
-func startOnVolume(t *testing.T, more ...string) *volumeNode {
-	n := &volumeNode{t: t, dir: t.TempDir(), port: testenv.FreePort(t), webPort: testenv.FreePort(t)}
-	if err := unix.Mount("tmpfs", n.dir, "tmpfs", 0, "size=4m"); err != nil {
+const smallDiskBytes = 4 << 20
+
+// mountSmallDisk gives a directory a file system of its own.
+func mountSmallDisk(t *testing.T, dir string) {
+	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprint("size=", smallDiskBytes)); err != nil {
 		realredis.Missing(t, fmt.Errorf("no file system can be mounted: %w", err))
 	}
-	t.Cleanup(func() { _ = unix.Unmount(n.dir, unix.MNT_DETACH) })
+	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
+}
+
+func startOnVolume(t *testing.T, more ...string) *volumeNode {
+	n := &volumeNode{t: t, dir: t.TempDir(), port: testenv.FreePort(t), webPort: testenv.FreePort(t)}
+	mountSmallDisk(t, n.dir)
 	root, _ := filepath.Abs("../..") // the test has a working directory
 	policies := filepath.Join(t.TempDir(), "policies.conf")
 	harness.WriteText(t, policies, "api total 1000000/100000h window\napi:pro total 2000000/100000h window\n")
-	n.arguments = append([]string{root + "/cellserver.conf", "--include", root + "/deploy/durable.conf", "--policy-file", policies,
+	n.arguments = append([]string{root + "/cellserver.conf", "--policy-file", policies,
 		"--bind", "127.0.0.1", "--port", fmt.Sprint(n.port), "--metrics-port", fmt.Sprint(n.webPort), "--dir", n.dir, "--shards", "1"}, more...)
 	n.start()
 	return n

@@ -1,6 +1,6 @@
 # These rules limit each client address by the policy "api". The store's policy file has the numbers:
 #
-#     cellserver deploy/durable.conf --policy-file deploy/policies.conf
+#     cellserver --policy-file deploy/policies.conf
 #     cellgate --rules deploy/cellgate/policy.yaml --store redis://127.0.0.1:6379
 #     curl -i localhost:8080/check
 domain: api

@@ -146,9 +146,9 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has plans or budgets, and neither an AOF nor a replica"
+          summary: "{{ $labels.instance }} has plans or budgets, and no AOF"
           why: A crash loses all changes to callers and all usage since the last snapshot.
-          todo: Send CONFIG SET appendonly yes, and add deploy/durable.conf to its configuration.
+          todo: Send CONFIG SET appendonly yes, and add appendonly yes to the end of its configuration.
 
       - alert: CellserverEvictsKeys
         expr: rate(cellserver_evicted_keys_total[5m]) > 0

@@ -31,12 +31,10 @@ func WarningsOfChange(before, next *config.Config) (warnings []string) {
 	if stopsDecisions(next) && !stopsDecisions(before) {
 		warnings = append(warnings, stopsDecisionsWarning)
 	}
-	if saves(before) && !saves(next) {
+	if before.Saves() && !next.Saves() {
 		warnings = append(warnings, nothingSavedWarning)
 	}
 	return warnings
 }
 
 func stopsDecisions(c *config.Config) bool { return c.StopWritesOnBGSaveError && len(c.Save) > 0 }
-
-func saves(c *config.Config) bool { return c.AppendOnly || len(c.Save) > 0 }

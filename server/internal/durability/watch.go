@@ -5,22 +5,19 @@ import (
 	"time"
 )
 
-// Grace is how long the risk must last before the warning. A replica tries to reconnect every second,
-// so it is back well before, after a start or a failover.
+// Grace is how long the risk must last before the warning, so that a master that is only passing through
+// that role, or turning its AOF off and on, raises none.
 const Grace = 10 * time.Second
 
 const warning = "WARNING: a crash would lose the plans and the usage of budgets since the last snapshot: this server " +
-	"has assignments or calendar limits, and neither an AOF nor a replica. Run CONFIG SET appendonly yes, and add " +
-	"'appendonly yes' to the configuration, as deploy/durable.conf does (/etc/durable.conf in the image)"
+	"has assignments or calendar limits, and no AOF. Run CONFIG SET appendonly yes, and add " +
+	"'appendonly yes' to the end of the configuration"
 
 // State is what a Watch needs to know of a server.
 type State struct {
 	IsMaster   bool // and in a cluster, it has slots
 	HasBudgets bool // assignments or calendar limits
 	HasAOF     bool
-
-	OnlineReplicas  int
-	SyncingReplicas int // in a full resync, which may also be a backup
 }
 
 // A Watch follows one server. Set its fields before the first Check. Any goroutine may use it.
@@ -39,12 +36,11 @@ func (w *Watch) Check(uptime time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch s := w.State(); {
-	case !s.IsMaster || !s.HasBudgets || s.HasAOF || s.OnlineReplicas > 0:
+	case !s.IsMaster || !s.HasBudgets || s.HasAOF:
 		w.isPending, w.hasWarned = false, false
 	case !w.isPending:
 		w.isPending, w.since = true, uptime
-	// A full resync may outlast Grace, so it delays a warning. It ends none: it may fail, or be a backup.
-	case !w.hasWarned && s.SyncingReplicas == 0 && uptime-w.since >= Grace:
+	case !w.hasWarned && uptime-w.since >= Grace:
 		w.hasWarned = true
 		w.Warn(warning)
 	}

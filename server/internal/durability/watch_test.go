@@ -7,10 +7,8 @@ import (
 
 func TestWatch(t *testing.T) {
 	var (
-		risky    = State{IsMaster: true, HasBudgets: true}
-		withAOF  = State{IsMaster: true, HasBudgets: true, HasAOF: true}
-		followed = State{IsMaster: true, HasBudgets: true, OnlineReplicas: 1}
-		syncing  = State{IsMaster: true, HasBudgets: true, SyncingReplicas: 1}
+		risky   = State{IsMaster: true, HasBudgets: true}
+		withAOF = State{IsMaster: true, HasBudgets: true, HasAOF: true}
 	)
 	type step struct {
 		after    time.Duration
@@ -21,10 +19,7 @@ func TestWatch(t *testing.T) {
 	for name, steps := range map[string][]step{
 		"once, after the grace":     {{0, risky, false, 0}, {Grace - 1, risky, false, 0}, {1, risky, true, 1}, {time.Hour, risky, true, 1}},
 		"again when it begins anew": {{0, risky, false, 0}, {Grace, risky, true, 1}, {1, withAOF, false, 1}, {time.Hour, risky, false, 1}, {Grace, risky, true, 2}},
-		"a replica reconnects":      {{0, risky, false, 0}, {Grace - 1, followed, false, 0}, {1, risky, false, 0}, {time.Hour, followed, false, 0}},
-		"a long full resync":        {{0, risky, false, 0}, {time.Hour, syncing, false, 0}, {1, followed, false, 0}},
-		"a full resync that fails":  {{0, syncing, false, 0}, {time.Hour, syncing, false, 0}, {1, risky, true, 1}},
-		"a backup":                  {{0, risky, false, 0}, {Grace, risky, true, 1}, {1, syncing, true, 1}, {time.Hour, risky, true, 1}},
+		"the AOF comes back":        {{0, risky, false, 0}, {Grace - 1, withAOF, false, 0}, {1, risky, false, 0}, {time.Hour, withAOF, false, 0}},
 		"a replica":                 {{0, State{HasBudgets: true}, false, 0}, {time.Hour, State{HasBudgets: true}, false, 0}},
 		"nothing to lose":           {{0, State{IsMaster: true}, false, 0}, {time.Hour, State{IsMaster: true}, false, 0}},
 	} {

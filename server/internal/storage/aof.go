@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/clock"
 	"github.com/cellserver/cellserver/server/internal/identity"
@@ -47,16 +48,32 @@ func WritesThrough(c *config.Config) bool {
 	return c.SyncReplicas > 0 || c.AppendFsync != persistence.Always.String()
 }
 
-// openAOF opens the AOF that was loaded, or a new one if found is nil.
+// openAOF opens the AOF that was loaded, or a new one if found is nil. The default AOF must not stop a
+// server that could decide calls, so if the disk does not take it, the result is an AOF that is failing.
 func (s *Store) openAOF(c *config.Config, found *persistence.Loaded) (aof *persistence.Log, err error) {
-	isSetAside := false
-	if found == nil && !s.includesAOF(c) {
-		if isSetAside, err = s.setAOFAside(c); err != nil {
-			return nil, err
-		}
+	if found != nil {
+		s.includedAOF.Store(aofFolder(c))
 	}
-	aof, err = persistence.OpenLog(logPlace(c, s), LogSettings(c), found, s.Clock.Now())
-	if err != nil {
+	isSetAside := false
+	makeWay := func() (err error) {
+		if !s.includesAOF(c) {
+			isSetAside, err = s.setAOFAside(c)
+		}
+		if err == nil {
+			s.includedAOF.Store(aofFolder(c))
+		}
+		return err
+	}
+	if err = makeWay(); err == nil {
+		aof, err = persistence.OpenLog(logPlace(c, s), LogSettings(c), found, s.Clock.Now())
+	}
+	switch {
+	case errors.Is(err, vfs.ErrLocked):
+		return nil, errDirInUse(c.Dir)
+	case err != nil && c.HasDefaultAOF && s.IsLoading():
+		s.warnOfFailingAOF(err)
+		aof = persistence.FailingLog(logPlace(c, s), LogSettings(c), err, makeWay, s.Clock.Now())
+	case err != nil:
 		return nil, err
 	}
 	aof.WriteThroughWhen(func() bool { return WritesThrough(s.Config()) })
@@ -68,11 +85,15 @@ func (s *Store) openAOF(c *config.Config, found *persistence.Loaded) (aof *persi
 	if s.GuardsReplicas() {
 		aof.RecordOffset(s.Stream.Offset())
 	}
-	s.includedAOF.Store(aofFolder(c))
 	if !isSetAside {
 		s.tellOfUnlisted(aof)
 	}
 	return aof, nil
+}
+
+func (s *Store) warnOfFailingAOF(cause error) {
+	s.Log.Warning("WARNING: the AOF cannot be written: %v. The server decides calls, refuses assignments, and keeps trying. "+
+		`Repair the directory, or name another with --dir. If nothing needs to be saved, use --save ""`, cause)
 }
 
 func (s *Store) logHeader() persistence.RDBHeader {
@@ -171,14 +192,14 @@ func (r *rewriteTimes) end(uptime time.Duration) {
 	r.count++
 }
 
-// ApplyAppendOnly turns the log on or off for CONFIG SET. The work continues after the reply, because a loop must not wait for
-// the others in the middle of a command.
+// ApplyAppendOnly turns the log on or off for CONFIG SET, or moves it to another dir. The work continues after the reply,
+// because a loop must not wait for the others in the middle of a command.
 func (s *Store) ApplyAppendOnly(next *config.Config) error {
 	aof := s.aof.Load()
 	switch {
-	case s.loading.active.Load():
+	case s.loading.active.Load() && (next.AppendOnly || s.Config().AppendOnly):
 		return errors.New("not while data is being loaded")
-	case next.AppendOnly && aof == nil:
+	case next.AppendOnly && (aof == nil || aof.Folder() != aofFolder(next)):
 		s.logCloses.Wait() // the previous log has locked the folder
 		opened, err := s.openAOF(next, nil)
 		if err != nil {
@@ -190,13 +211,23 @@ func (s *Store) ApplyAppendOnly(next *config.Config) error {
 	case !next.AppendOnly && aof != nil:
 		s.aof.Store(nil)
 		s.AttachAOF(nil)
+	default:
+		return nil
+	}
+	if aof != nil {
 		s.logCloses.Go(func() {
 			if err := aof.Close(); err != nil {
-				s.Log.Warning("The AOF is off, and lacks changes: %v. Only a snapshot can save them now.", err)
+				s.Log.Warning("The AOF in %s is off, and lacks changes: %v. Only a snapshot or a new AOF can save them now.", aof.Folder(), err)
 			}
 		})
 	}
 	return nil
+}
+
+// HasCompleteAOF reports whether a start would find in the AOF all that has been written to it.
+func (s *Store) HasCompleteAOF() bool {
+	aof := s.aof.Load()
+	return aof != nil && aof.Err() == nil && !aof.Stats().WaitingForBase
 }
 
 // tellOfUnlisted warns that a new log's folder contains files of another log, whose manifest may have been lost.

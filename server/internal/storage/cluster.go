@@ -13,7 +13,7 @@ import (
 
 // ClockOfFiles returns the last time in the files that Load will read, or 0.
 func (s *Store) ClockOfFiles(c *config.Config) int64 {
-	if c.AppendOnly && s.orderOfFiles(c) != snapshotAhead {
+	if s.orderOfFiles(c).loadsAOF(c) {
 		if stamp, err := persistence.PeekAOF(logPlace(c, s)); err == nil && persistence.IsClock(stamp.ClockNanos) {
 			return stamp.ClockNanos
 		}

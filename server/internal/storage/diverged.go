@@ -43,7 +43,7 @@ func (s *Store) SetKeysAside() error {
 		return nil
 	}
 	what := "This node has " + own.Describe() + ", with changes that its master lacks"
-	if !c.AppendOnly && len(c.Save) == 0 {
+	if !c.Saves() {
 		s.Log.Warning("WARNING: %s. They are discarded, because it has neither an AOF nor snapshots", what)
 		return nil
 	}

@@ -51,7 +51,6 @@ const errChangeUnsaved = argv.ReplyError("MISCONF Errors writing the RDB snapsho
 
 // Forgets reports whether a crash now could lose changes that have been answered.
 func (s *Store) Forgets(c *config.Config) bool {
-	skips := c.SyncReplicas == 0 && (c.AOFMinTTLSeconds > 0 || c.AOFSlackPercent > 0)
 	aof := s.aof.Load()
-	return !c.AppendOnly || c.AppendFsync != persistence.Always.String() || skips || aof != nil && aof.Trouble() != nil
+	return !c.AppendOnly || c.AppendFsync != persistence.Always.String() || aof != nil && aof.Trouble() != nil
 }

@@ -19,14 +19,18 @@ import (
 
 // firstBase writes the base of a new log, without which its increments could not be replayed.
 func (s *Store) firstBase(aof *persistence.Log) error {
-	if !aof.Stats().WaitingForBase || !aof.RewriteDue(s.Clock.Now()) {
+	if !aof.Stats().WaitingForBase || !aof.MayRewrite(s.Clock.Now()) {
 		return nil
 	}
 	rewrite, err := aof.Rewrite(s.logHeader())
 	if err == nil {
 		err = s.writeBase(aof, rewrite, s.askingForTime(s.BetweenPasses))
 	}
-	if err != nil {
+	switch {
+	case err == nil:
+	case s.Config().HasDefaultAOF && s.Closing() == nil: // KeepLog tries again
+		s.warnOfFailingAOF(err)
+	default:
 		return fmt.Errorf("cannot write the append only file: %w", err)
 	}
 	return nil
@@ -132,7 +136,7 @@ func (l *load) run() (*persistence.Log, error) {
 // read reads the log if it is on, exists and is not outdated, or else the last snapshot if there is one. Redis starts
 // with an empty keyspace if the log is on but does not exist, and so ignores an existing snapshot.
 func (l *load) read(sink persistence.Sink) (found *persistence.Loaded, fromLog bool, err error) {
-	if l.config.AppendOnly && l.order != snapshotAhead {
+	if l.order.loadsAOF(l.config) {
 		found, err = persistence.LoadLog(logPlace(l.config, l.store), l.options, sink)
 		if !errors.Is(err, fs.ErrNotExist) {
 			return found, true, err
@@ -185,6 +189,9 @@ func (l *load) progress(done, total int64) error {
 func (l *load) finish(found *persistence.Loaded) {
 	s := l.store
 	if found.From == "" {
+		if l.config.Saves() && l.order == noAOF {
+			s.Log.Warning("No data was found in %s, so the server starts empty. If its data is elsewhere, restart it with --dir", l.config.Dir)
+		}
 		return
 	}
 	s.Clock.NotBefore(found.ClockNanos - l.data.PutBackNanos)

@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 
 	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
 )
 
@@ -20,11 +19,23 @@ type fileOrder int
 
 const (
 	noAOF         fileOrder = iota
-	aofAhead                // the snapshot is older, or there is none
+	noSnapshot              // but an AOF
+	aofAhead                // the snapshot is older
 	filesAgree              // both have the same changes
 	snapshotAhead           // it has all changes of the AOF, and perhaps later ones
+	snapshotLater           // it is from a later server that did not use the AOF, and may lack changes of that
 	filesUnclear            // each may have changes that the other lacks
 )
+
+// loadsAOF reports whether a start loads the AOF, if there is one. Where each file may have changes that
+// the other lacks, appendonly yes asks for the AOF, and a server without that directive takes the later file.
+func (o fileOrder) loadsAOF(c *config.Config) bool {
+	prefersSnapshot := o == snapshotAhead || o == snapshotLater && c.HasDefaultAOF
+	return c.AppendOnly && !prefersSnapshot
+}
+
+// isUnclear reports whether each file may have changes that the other lacks.
+func (o fileOrder) isUnclear() bool { return o == snapshotLater || o == filesUnclear }
 
 func snapshotPath(c *config.Config) string { return filepath.Join(c.Dir, c.DBFilename) }
 
@@ -43,7 +54,7 @@ func (s *Store) orderOfFiles(c *config.Config) fileOrder {
 	isUnchanged := mark.Relation != "" && mark.Stamp == stamp
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return aofAhead
+		return noSnapshot
 	case err != nil:
 		return filesUnclear
 	case isUnchanged && mark.Relation == persistence.WithAOF:
@@ -51,13 +62,15 @@ func (s *Store) orderOfFiles(c *config.Config) fileOrder {
 	case isUnchanged && mark.Relation == persistence.AfterAOF:
 		return snapshotAhead
 	case isUnchanged:
-		return filesUnclear
+		return snapshotLater
 	case mark.Relation == persistence.WithAOF && stamp.ClockNanos >= mark.Stamp.ClockNanos:
 		return aofAhead
 	case stamp.ClockNanos >= snapshotNanos:
 		return aofAhead
+	case mark.Relation == persistence.WithAOF: // the clock was set back, or the AOF was replaced by an older one
+		return filesUnclear
 	}
-	return filesUnclear
+	return snapshotLater
 }
 
 // markOfAOF returns the mark for a snapshot that has not read any key yet.
@@ -78,29 +91,3 @@ func (s *Store) markOfAOF(c *config.Config) persistence.AOFMark {
 
 // includesAOF reports whether the keys in memory include all changes of the AOF that c names.
 func (s *Store) includesAOF(c *config.Config) bool { return s.includedAOF.Load() == aofFolder(c) }
-
-// AdoptAOF turns appendonly on in c if nobody has set it, and an AOF has the newest state. Call it
-// before anything else goes by c.
-func (s *Store) AdoptAOF(c *config.Config) {
-	if c.AppendOnly || c.Given("appendonly") {
-		return
-	}
-	if order := s.orderOfFiles(c); order != aofAhead && order != filesAgree {
-		return
-	}
-	if s.isAOFInUse(c) {
-		return
-	}
-	c.AppendOnly = true
-	s.Log.Warning("appendonly is not set, and the AOF in %s has the newest data, so the server goes on with appendonly yes. "+
-		"Was the configuration file left out? To load %s instead, set appendonly no", aofFolder(c), c.DBFilename)
-}
-
-// isAOFInUse reports whether another server that runs in the same directory has the AOF.
-func (s *Store) isAOFInUse(c *config.Config) bool {
-	lock, err := s.Disk.Lock(aofFolder(c))
-	if err == nil {
-		_ = lock.Close()
-	}
-	return errors.Is(err, vfs.ErrLocked)
-}

@@ -17,11 +17,13 @@ import (
 func play(t *testing.T, disk *vfs.Disk, run string, lines ...string) *fixture {
 	t.Helper()
 	words := strings.Fields(run)
-	if words[0] != "unset" {
+	if words[0] == "unset" {
+		lines = append(lines, "save 3600 1")
+	} else {
 		lines = append(lines, "appendonly "+words[0])
 	}
 	f := newFixture(t, disk, lines...)
-	f.AdoptAOF(f.Config())
+	f.Config().TurnOnDefaultAOF()
 	f.load()
 	for _, word := range words[1:] {
 		time.Sleep(time.Second)
@@ -63,42 +65,49 @@ func (f *fixture) wantLetters(want string) {
 
 func TestStartChoosesItsFile(t *testing.T) {
 	const (
-		adopted  = "goes on with appendonly yes"
+		older    = "dump.rdb was not loaded, because the AOF is newer"
 		replaced = "loaded in place of the AOF"
 		unused   = "has an AOF, which was not loaded"
 		kept     = "kept as dump.rdb.unloaded"
 	)
 	for _, row := range []struct{ runs, keys, warning string }{
+		{"unset a, unset", "a", ""},
 		{"unset a save, unset", "a", ""},
-		{"unset a save, yes b, unset", "ab", adopted},
-		{"yes a, unset", "a", adopted},
+		{"unset a save b, unset", "ab", older},
+		{"unset a save, no", "a", ""},
+		{"unset a save b, no", "a", unused},
+		{"no a save, unset", "a", ""},
+		{"no a save, unset b, unset", "ab", older},
+		{"no a save, yes b, unset", "ab", older},
+		{"yes a, unset", "a", ""},
 		{"yes a, unset b save, yes", "ab", ""},
 		{"yes a, unset b, yes", "ab", ""},
 		{"yes a save, yes", "a", ""},
-		{"yes a save b, yes", "ab", ""},
-		{"yes a save, unset", "a", adopted},
-		{"yes a save b, unset", "ab", adopted},
-		{"unset a save on b, unset", "ab", adopted},
+		{"yes a save b, yes", "ab", older},
+		{"yes a save, unset", "a", ""},
+		{"yes a save b, unset", "ab", older},
+		{"no a save on b, unset", "ab", older},
 
-		{"yes a off b, unset", "a", adopted},
-		{"yes a off b save, unset", "ab", ""},
+		{"yes a off b, unset", "a", ""},
+		{"yes a off b save, unset", "ab", replaced},
 		{"yes a off b save, yes", "ab", replaced},
-		{"yes a off b save, yes c, yes", "abc", ""},
-		{"yes a off b save, yes, unset", "ab", adopted},
+		{"yes a off b save, yes c, yes", "abc", older},
+		{"yes a off b save, yes, unset", "ab", older},
 		{"yes a off b save, unset c save, no d save, yes", "abcd", replaced},
-		{"yes a off b save on c, unset", "abc", adopted},
+		{"yes a off b save on c, unset", "abc", older},
 
 		{"yes a, no", "", unused},
 		{"yes a, no b, yes", "a", ""},
 		{"yes a, no save, yes", "a", kept},
 		{"yes a, no b save, yes", "a", kept},
 		{"yes a, no b save, unset", "b", unused},
-		{"yes a, no b save, yes c, yes", "ac", ""},
+		{"yes a, no b save, unset c, unset", "bc", older},
+		{"yes a, no b save, yes c, yes", "ac", older},
 		{"yes a save, no b save, yes", "ab", replaced},
 		{"yes a save b, no c save, yes", "ab", kept},
 
 		{"yes a save-unmarked, yes", "a", ""},
-		{"yes a save-unmarked b, unset", "ab", adopted},
+		{"yes a save-unmarked b, unset", "ab", older},
 		{"yes a off b save-unmarked, unset", "ab", unused},
 		{"yes a off b save-unmarked, yes", "a", kept},
 		{"yes a off a save-unmarked, yes", "a", kept},
@@ -112,7 +121,7 @@ func TestStartChoosesItsFile(t *testing.T) {
 					f = play(t, disk, run)
 				}
 				f.wantLetters(row.keys)
-				for _, warning := range []string{adopted, replaced, unused, kept} {
+				for _, warning := range []string{older, replaced, unused, kept} {
 					if want := warning == row.warning; strings.Contains(f.logged(), warning) != want {
 						t.Errorf("%q should be logged: %t\n%s", warning, want, f.logged())
 					}
@@ -142,9 +151,11 @@ func TestUnreadableFileIsReported(t *testing.T) {
 		f.must(vfs.Replace(disk, "dump.rdb", []byte("rubbish")))
 		play(t, disk, "yes save").wantLogged("kept as dump.rdb.unloaded", 1)
 		f.must(disk.Remove("appendonlydir/appendonly.aof.1.base.rdb"))
-		f = play(t, disk, "unset")
-		f.wantLogged("because it cannot be read", 1)
-		f.wantLetters("a")
+		f = newFixture(t, disk, "save 3600 1")
+		f.Config().TurnOnDefaultAOF()
+		if _, _, err := f.Load(); err == nil || !strings.Contains(err.Error(), "appendonly.aof.1.base.rdb") {
+			t.Errorf("a start without a file of the AOF: %v, want an error with its name", err)
+		}
 	})
 }
 

@@ -10,13 +10,11 @@ import (
 // This file gives the AOF the calls that aof-slack-percent has kept from it. Nothing records which
 // counters those are, so that takes a copy of them all.
 
-// ApplySkipping makes the shards follow aof-min-ttl and aof-slack-percent. Under sync-replicas nothing
-// is skipped: a restarted master resyncs its replicas from its AOF, whose replication offset says that it
-// lacks no change. The caller has all shards.
+// ApplySkipping makes the shards follow aof-min-ttl and aof-slack-percent. The caller has all shards.
 func (s *Store) ApplySkipping() {
 	c := s.Config()
 	minTTL, slackPercent := time.Duration(c.AOFMinTTLSeconds)*time.Second, c.AOFSlackPercent
-	if c.SyncReplicas > 0 {
+	if c.WritesEveryCall() != "" {
 		minTTL, slackPercent = 0, 0
 	}
 	s.Shards.SetMinTTL(minTTL)

@@ -51,8 +51,8 @@ func TestShutdownWritesTheSlack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := start(t, vfs.NewDisk(1), "appendonly yes", "appendfsync always", "aof-slack-percent 0.1")
-				f.ApplySkipping()
+				f := start(t, vfs.NewDisk(1), "appendonly yes", "appendfsync always") // so that the crash below loses only what was skipped
+				f.Shards.SetSlack(0.1)
 				f.takeFromAll(10)
 				want := f.takeFromAll(3)
 				hinder(f)

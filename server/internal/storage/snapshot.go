@@ -25,6 +25,9 @@ const everySave = 100 * time.Millisecond
 // saveRetry is how long after a failed snapshot a save point may start the next: Redis's CONFIG_BGSAVE_RETRY_DELAY.
 const saveRetry = 5 * time.Second
 
+// tryBytes is how much TryOut writes. A full disk may still take an empty file, or a few bytes.
+const tryBytes = 4096
+
 // ErrSaving is the reply to a request for a snapshot while one is being taken.
 const ErrSaving = argv.ReplyError("ERR Background save already in progress")
 
@@ -57,9 +60,12 @@ func (p *Snapshots) TryOut(c *config.Config) {
 		return
 	}
 	path := filepath.Join(c.Dir, c.DBFilename)
-	file, err := vfs.NewReplacement(p.store.Disk, path+".try") // a name of its own: another server in the same folder may be saving
+	file, err := vfs.NewReplacement(p.store.Disk, path) // which also removes what a crash has left of a snapshot
 	if err == nil {
+		_, err = file.Write(make([]byte, tryBytes))
 		file.Abort()
+	}
+	if err == nil {
 		return
 	}
 	p.failed.Store(true)
@@ -67,6 +73,8 @@ func (p *Snapshots) TryOut(c *config.Config) {
 	consequence := `Until that is repaired, the server cannot save when it is told to stop. If you need no snapshots, set save "".`
 	if c.StopWritesOnBGSaveError {
 		consequence = "Until that is repaired, changes are refused (stop-writes-on-bgsave-error)."
+	} else if c.AppendOnly {
+		consequence = "The server keeps trying."
 	}
 	p.store.Log.Warning("Snapshots can't be saved to %s, although 'save' asks for them: %v. %s", path, err, consequence)
 }
@@ -157,6 +165,11 @@ func directly(_ int, encode func()) error {
 // write takes a snapshot. It accesses the shards through use.
 func (p *Snapshots) write(changes uint64, use UsePiece) error {
 	config := p.store.Config()
+	release, err := p.store.dirs.acquire(p.store.Disk, config.Dir)
+	if err != nil {
+		return err
+	}
+	defer release()
 	header := persistence.RDBHeader{ClockNanos: p.store.Clock.Now(), Version: identity.RedisVersion, AOF: p.store.markOfAOF(config)}
 	var swaps, edits uint64
 	var shadow *persistence.Shadow
@@ -253,10 +266,18 @@ func (p *Snapshots) AtEnd() error {
 		return nil
 	}
 	p.wait()
-	if p.upToDate() {
+	// The next start sees that the files agree only if the snapshot names the closed AOF.
+	if p.store.aof.Load() == nil && p.upToDate() {
 		return nil
 	}
-	if err := p.AtOnce(); err != nil {
+	isOptional := p.store.HasCompleteAOF() && p.savingAtEnd.Load() == saveByPoints
+	if isOptional {
+		p.store.Log.Notice("Saving the final RDB snapshot before exiting.")
+	}
+	switch err := p.AtOnce(); {
+	case err != nil && isOptional:
+		p.store.Log.Warning("The last snapshot failed, but the AOF has everything: %v", err)
+	case err != nil:
 		return fmt.Errorf("the last snapshot failed: %w", err)
 	}
 	return nil

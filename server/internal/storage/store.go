@@ -69,6 +69,9 @@ type Store struct {
 	rewriting rewriteTimes
 	logCloses sync.WaitGroup // the closing of logs that were turned off
 
+	dirs       dirLocks
+	releaseDir func() // see LockDir; nil: the server has none
+
 	alone    atomic.Pointer[aloneRun] // nil in a cluster, and if the keys are from none
 	diverged divergedFile
 	followed followedFile
@@ -81,7 +84,7 @@ type Store struct {
 
 // New returns a store that has yet to load. It does not touch the disk.
 func New(options Options) *Store {
-	s := &Store{Options: options}
+	s := &Store{Options: options, dirs: dirLocks{held: make(map[string]*dirLock)}}
 	s.Snapshots = &Snapshots{store: s, saved: time.Now(), took: -1}
 	s.loading.active.Store(true)
 	return s

@@ -22,27 +22,21 @@ func (l *load) passOverAOF() {
 	s, c := l.store, l.config
 	switch {
 	case l.order == noAOF:
-	case c.AppendOnly:
+	case c.AppendOnly && l.order == snapshotAhead:
 		s.Log.Warning("%s was saved after the server had stopped writing the AOF, so it was loaded in place of the AOF", snapshotPath(c))
+	case c.AppendOnly:
+		s.Log.Warning("WARNING: %s has an AOF, which was not loaded, because %s is later. It may have data that this server lacks. "+
+			"docs/operate/persistence.md#a-file-that-was-not-loaded shows how to get that", aofFolder(c), c.DBFilename)
 	case l.order == filesAgree || l.order == snapshotAhead:
 		s.includedAOF.Store(aofFolder(c))
 	default:
+		why := "appendonly is no"
+		if !c.Given("appendonly") {
+			why = `save is "" and appendonly is not set`
+		}
 		s.Log.Warning("WARNING: %s has an AOF, which was not loaded, because %s. It may have data that this server lacks. "+
-			"To use it, restart with appendonly yes now. If nobody needs it, remove that folder", aofFolder(c), l.whyNotAOF())
+			"To use it, restart with appendonly yes now. If nobody needs it, remove that folder", aofFolder(c), why)
 	}
-}
-
-func (l *load) whyNotAOF() string {
-	if l.config.Given("appendonly") {
-		return "appendonly is no"
-	}
-	if l.store.isAOFInUse(l.config) {
-		return "another process uses it"
-	}
-	if _, err := persistence.PeekAOF(logPlace(l.config, l.store)); err != nil {
-		return "it cannot be read: " + err.Error()
-	}
-	return "appendonly is not set, and " + l.config.DBFilename + " may be newer"
 }
 
 // setAOFAside keeps a new AOF from replacing one whose changes the server may lack.
@@ -57,10 +51,14 @@ func (s *Store) setAOFAside(c *config.Config) (done bool, err error) {
 
 // passOverSnapshot is for a start that has loaded the AOF.
 func (l *load) passOverSnapshot() error {
-	if l.order != filesUnclear || !l.snapshotDiffers() {
+	s, file := l.store, snapshotPath(l.config)
+	if l.order == aofAhead { // nothing tells the server's own last snapshot from a backup that was copied here
+		s.Log.Warning("%s was not loaded, because the AOF is newer, as is usual after a crash. If you meant to restore that snapshot, "+
+			"see docs/operate/backup.md#restoring", file)
+	}
+	if !l.order.isUnclear() || !l.snapshotDiffers() {
 		return nil
 	}
-	s, file := l.store, snapshotPath(l.config)
 	if err := s.Closing(); err != nil { // the comparison was abandoned
 		return err
 	}
@@ -112,7 +110,7 @@ func (l *load) warnOfOtherNames(loadedNanos int64) {
 	s, c := l.store, l.config
 	newestNanos, _, _ := persistence.PeekSnapshot(s.Disk, snapshotPath(c))
 	newestNanos = max(newestNanos, loadedNanos)
-	if l.order == filesUnclear {
+	if l.order.isUnclear() {
 		newestNanos = loadedNanos // the snapshot may belong to an AOF of another name
 	}
 	var newest, settings string

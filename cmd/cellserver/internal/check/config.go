@@ -28,6 +28,9 @@ func checkConfig(call *cli.Call) error {
 	for _, warning := range settings.Warnings {
 		fmt.Fprintln(call.Out, "warning:", warning)
 	}
+	if settings.Given("appendonly") && !settings.AppendOnly {
+		fmt.Fprintln(call.Out, "warning: with appendonly no, a crash loses all plans and usage since the last snapshot. Remove that directive to keep them")
+	}
 	fmt.Fprintln(call.Out, "not checked: the data files, whether dir and logfile can be written, and whether the addresses can be bound")
 	if settings.ClusterNodes != "" { // the nodes often share a file, and get their own names as options
 		fmt.Fprintln(call.Out, "not checked: whether cluster-nodes names this node")

@@ -54,6 +54,9 @@ func noteRisks(settings map[string]string, r *Report) {
 	if settings["stop-writes-on-bgsave-error"] == "yes" && settings["save"] != "" {
 		r.add(note, "do not copy stop-writes-on-bgsave-error yes: with it, a full disk stops all decisions")
 	}
+	if settings["appendonly"] == "no" {
+		r.add(note, "do not copy appendonly no: with it, a crash loses all usage since the last snapshot")
+	}
 	if replicas := number(settings["min-replicas-to-write"]); replicas > 0 && settings["min-replicas-max-lag"] != "0" {
 		r.add(note, "min-replicas-to-write stops all decisions until cellserver has %s", count(replicas, "replica"))
 	}

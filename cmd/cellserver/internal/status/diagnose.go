@@ -195,7 +195,7 @@ func (g group) notes() []string {
 			"has closed "+describe.Plural(n.info.Int("evicted_clients"), "client")+" for lack of memory since its start.")
 		add(n.info["diverged_file"] != "", "may have had changes that its master lacks, and has set its keys aside in "+n.info["diverged_file"]+
 			". See docs/operate/runbooks.md#keys-that-were-set-aside")
-		add(n.info["budgets_at_risk"] == "1", "has neither an AOF nor a replica, so a crash would lose changes to plans and budgets.")
+		add(n.info["budgets_at_risk"] == "1", "has no AOF, so a crash would lose changes to plans and budgets.")
 		add(n.self().MovingSlots > 0, "is moving "+describe.Plural(int64(n.self().MovingSlots), "slot")+".")
 		for _, note := range n.info.List("note") {
 			add(true, note)

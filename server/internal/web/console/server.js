@@ -75,7 +75,7 @@ function showWarnings(m) {
     reloadFailed(m) && warning("The policy file could not be reloaded",
       "The policies from before still apply. The server's log says what is wrong."),
     m.value("cellserver_budgets_at_risk") > 0 && warning("A crash would lose plans and budgets",
-      "This server has neither an append-only file nor a replica, so a crash loses all changes and usage since its last snapshot. ",
+      "This server has no append-only file, so a crash loses all changes and usage since its last snapshot. ",
       "Run ", el("code", {}, "CONFIG SET appendonly yes"), ", and add ", el("code", {}, "appendonly yes"), " to its configuration."),
     server.master && warning("This server is a replica",
       `You can search here. To change anything, open the console of its master, the server at ${server.master}.`
