@@ -8,13 +8,16 @@
 // A start chooses between the AOF and the snapshot (newest.go). If the other may have data that the
 // server lacks, it says so and keeps that file (unloaded.go).
 //
+// A server that saves has its directory locked (lock.go). If it cannot open the default AOF, it goes on
+// with one that is failing, and that tries again as after any other fault of the disk.
+//
 // The shards append to the AOF themselves, and package server holds replies back until it is safe.
 //
 // # Choosing a file
 //
 // Each snapshot records how it relates to the AOF, so copying the files or changing their times makes
 // no difference. A snapshot that goes on from the AOF is always loaded. A later snapshot from a server
-// that had not loaded the AOF is loaded too, except under appendonly yes, and the start warns. Redis's
+// that had not loaded the AOF is loaded too, except under an explicit appendonly yes, and the start warns. Redis's
 // snapshots lack the record, and count as such unless the AOF is certain to be newer.
 //
 // A snapshot that was not loaded is kept by a hard link, and an AOF by renaming its manifest. If such a
