@@ -241,7 +241,7 @@ func (r *aofReader) block(header blockHeader) error {
 	r.applier.Shadow.source = anySource // a Redis may have continued the log
 	r.applier.Renamed = nil             // our own log uses the commands' original names
 	defer func() { r.applier.Renamed = r.options.Renamed }()
-	if err := r.clock(header.clockNanos, 1, func(int64) {}); err != nil {
+	if err := r.clock(header.clockNanos, 1, func(int64) { r.history.undatedNanos = 0 }); err != nil {
 		return err
 	}
 	for ; r.pos < end; r.usualSets(end) {
@@ -282,6 +282,9 @@ func (r *aofReader) command(end int) error {
 			}
 			if end == math.MaxInt || string(args[0]) != "SELECT" { // with which each block begins
 				r.storeCollected()
+			}
+			if end == math.MaxInt { // our blocks have no calls
+				r.dateCall(args[0])
 			}
 			return r.applier.Apply(args, r.history.times())
 		case !errors.Is(err, resp.ErrIncomplete):

@@ -57,7 +57,7 @@ func NewApplier(databases int, sink Sink, tell func(Event) error) *Applier {
 type Times struct {
 	NowNanos  int64 // keys that have expired by then are gone
 	FromNanos int64 // times to live count from here
-	CallNanos int64 // the time at which CL.THROTTLE was decided; 0: unknown
+	CallNanos int64 // the time at which CL.THROTTLE was decided
 }
 
 // An Outcome says what became of a command.
@@ -72,7 +72,6 @@ const (
 	LongKey                    // the key is longer than MaxKeyBytes
 	OtherType                  // RESTORE of a type other than string, which has deleted the key
 	OtherString                // a string waited in vain for the expiry of a limiter key. This is reported later, in an event of its own. Or RESTORE of a string too long
-	NoTime                     // CL.THROTTLE at an unknown time
 	NoDatabase                 // the command names a database that does not exist, or writes a key while one is selected
 	Unknown                    // a command that is not applied, or not with these arguments. A StringSink has lost the strings that it changes
 )

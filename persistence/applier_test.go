@@ -17,7 +17,7 @@ type told struct {
 var (
 	errTold      = errors.New("told")
 	outcomeNames = [...]string{Applied: "applied", Stored: "stored", Expired: "expired", Throttled: "throttled", LongKey: "long key",
-		OtherType: "other type", OtherString: "other string", NoTime: "no time", NoDatabase: "no database", Unknown: "unknown"}
+		OtherType: "other type", OtherString: "other string", NoDatabase: "no database", Unknown: "unknown"}
 )
 
 func (n *told) tell(e Event) error {
@@ -125,7 +125,6 @@ func TestApplier(t *testing.T) {
 func TestApplierTimes(t *testing.T) {
 	notes, got := &told{}, newState()
 	a := NewApplier(16, got, notes.tell)
-	must(t, a.Apply(wordsOf("CL.THROTTLE k 9 10 60"), Times{NowNanos: now}))
 	must(t, a.Apply(wordsOf("CL.THROTTLE k 9 10 60"), Times{NowNanos: now, CallNanos: 5}))
 	must(t, a.Apply(wordsOf("MULTI"), Times{CallNanos: 6}))
 	must(t, a.Apply(wordsOf("CL.THROTTLE k 9 10 60 2"), Times{CallNanos: 7}))
@@ -135,7 +134,7 @@ func TestApplierTimes(t *testing.T) {
 	if want := []string{"0 k 9 10 60 1 at 5", "0 k 9 10 60 2 at 8"}; !slices.Equal(got.calls, want) {
 		t.Errorf("calls %q, want %q", got.calls, want)
 	}
-	if want := []string{"no time: cl.throttle", "throttled: cl.throttle", "throttled: cl.throttle", "stored: set", "expired: set"}; !slices.Equal(notes.lines, want) {
+	if want := []string{"throttled: cl.throttle", "throttled: cl.throttle", "stored: set", "expired: set"}; !slices.Equal(notes.lines, want) {
 		t.Errorf("told %q, want %q", notes.lines, want)
 	}
 	sameState(t, got, &state{tats: map[place]int64{{0, "k"}: later}})

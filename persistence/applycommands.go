@@ -294,8 +294,6 @@ func (a *Applier) throttle(words [][]byte, at Times) (Outcome, error) {
 		return Unknown, nil
 	case len(words[1]) > MaxKeyBytes:
 		return LongKey, nil
-	case at.CallNanos == 0:
-		return NoTime, nil
 	}
 	a.strings.forget(a.db, words[1])
 	a.Shadow.forget(a.db, words[1])

@@ -273,10 +273,8 @@ func (l *Loaded) addAll(other *Loaded) {
 	l.Records += other.Records
 	l.OtherCommands += other.OtherCommands
 	l.Throttles += other.Throttles
-	l.TimelessCalls += other.TimelessCalls
-	l.CallsSinceBase += other.CallsSinceBase
+	l.UndatedCalls += other.UndatedCalls
 	l.commands = append(l.commands, other.commands...)
-	l.baseNanos = max(l.baseNanos, other.baseNanos)
 }
 
 func counts(l *Loaded) string {

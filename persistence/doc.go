@@ -49,8 +49,8 @@
 // history. The [Applier] knows what each command does. It knows nothing of files, since the stream of a master consists of the
 // same commands. Some of Redis's, such as INCR, depend on a value that may have expired by our clock: see [Shadow].
 //
-// Without aof-timestamp-enabled, Redis records no times. Such calls are dated at the log's base, so they seem older
-// than they are, and callers get too many tokens. Without a base they are skipped. The load reports both.
+// Without aof-timestamp-enabled, Redis records no times. Such calls count as of the latest time at which they can
+// have been made, so no caller gains a token. The load reports them. See undated.go.
 //
 // # When the disk fails
 //

@@ -132,6 +132,10 @@ func (l *Loaded) parts(place Place, h *history, sink Sink) error {
 		l.totalBytes += sizes[i]
 	}
 	for i, listing := range files {
+		h.laterFiles = append(h.laterFiles, logFile{place.path(listing.name), opened[i], sizes[i]})
+	}
+	for i, listing := range files {
+		h.laterFiles = h.laterFiles[1:]
 		path := place.path(listing.name)
 		before := l.Records + l.OtherCommands
 		part, err := l.part(path, opened[i], sizes[i], h, sink)

@@ -117,7 +117,6 @@ func TestLoadCommands(t *testing.T) {
 		{"too few arguments", []string{"SET k " + tat, "SET k"}, map[place]int64{k: later}, func(l *Loaded) int64 { return l.OtherCommands }},
 		{"long key", []string{"SET " + strings.Repeat("x", MaxKeyBytes+1) + " " + tat}, nil, func(l *Loaded) int64 { return l.LongKeys }},
 		{"longest key", []string{"SET " + strings.Repeat("x", MaxKeyBytes) + " " + tat}, map[place]int64{{0, strings.Repeat("x", MaxKeyBytes)}: later}, nil},
-		{"call of no time", []string{"CL.THROTTLE k 1 1 60"}, nil, func(l *Loaded) int64 { return l.TimelessCalls }},
 		{"call of a long key", []string{"#TS:1000", "CL.THROTTLE " + strings.Repeat("x", MaxKeyBytes+1) + " 1 1 60"}, nil, func(l *Loaded) int64 { return l.LongKeys }},
 		{"call of too few arguments", []string{"#TS:1000", "CL.THROTTLE k 1 1"}, nil, func(l *Loaded) int64 { return l.OtherCommands }},
 		{"call of too many arguments", []string{"#TS:1000", "CL.THROTTLE k 1 1 60 1 1"}, nil, func(l *Loaded) int64 { return l.OtherCommands }},
@@ -215,16 +214,18 @@ func TestLoadThrottleAtItsTime(t *testing.T) {
 	got := newState()
 	loaded, err := LoadLog(at, loadOptions, got)
 	must(t, err)
-	want := []string{"2 b 1 2 60 1 at 1700000000000000000", "2 c -1 1 60 7 at 1700000005000000000"}
-	if fmt.Sprint(got.calls) != fmt.Sprint(want) || loaded.Throttles != 2 || loaded.TimelessCalls != 1 || loaded.ClockNanos != 1700000005e9 {
+	want := []string{"0 a 1 1 60 1 at 1700000000000000000", "2 b 1 2 60 1 at 1700000000000000000", "2 c -1 1 60 7 at 1700000005000000000"}
+	if fmt.Sprint(got.calls) != fmt.Sprint(want) || loaded.Throttles != 3 || loaded.UndatedCalls != 1 || loaded.ClockNanos != 1700000005e9 {
 		t.Errorf("%v, %+v", got.calls, loaded)
 	}
 }
 
-// TestTimeHoldsPerLog: a call's time may have been recorded in an earlier file, or be that of the base.
+// TestTimeHoldsPerLog: a call's time may have been recorded in an earlier file. Otherwise it is the next that any
+// file records, or that of the load.
 func TestTimeHoldsPerLog(t *testing.T) {
 	call := func(key string) string { return respOf("CL.THROTTLE " + key + " 1 1 60") }
 	const created = 1700000000
+	const undated = " CL.THROTTLE commands without a time count as recent, so their limits may be stricter for a while"
 	base := string(rdbFile(10, "\xfa\x05ctime\xc2\x00\xf1\x53\x65", entryOf("k", later))) // created
 	for _, c := range []struct {
 		name               string
@@ -235,22 +236,21 @@ func TestTimeHoldsPerLog(t *testing.T) {
 		{"recorded in an earlier file", "", "#TS:1700000007\n" + call("a"), call("b"),
 			"0 a 1 1 60 1 at 1700000007000000000, 0 b 1 1 60 1 at 1700000007000000000", ""},
 		{"before the first second after the base", base, call("a") + "#TS:1700000001\n" + call("b"), call("c"),
-			"0 a 1 1 60 1 at 1700000000000000000, 0 b 1 1 60 1 at 1700000001000000000, 0 c 1 1 60 1 at 1700000001000000000", ""},
+			"0 a 1 1 60 1 at 1700000001000000000, 0 b 1 1 60 1 at 1700000001000000000, 0 c 1 1 60 1 at 1700000001000000000", ""},
 		{"and after it in another file", base, call("a"), "#TS:1700000001\n" + call("b"),
-			"0 a 1 1 60 1 at 1700000000000000000, 0 b 1 1 60 1 at 1700000001000000000", ""},
-		{"never recorded", base, call("a"), call("b"), "0 a 1 1 60 1 at 1700000000000000000, 0 b 1 1 60 1 at 1700000000000000000",
-			"2 CL.THROTTLE commands without a time were applied as of 2023-11-14T22:13:20Z, when the log's base was written"},
+			"0 a 1 1 60 1 at 1700000001000000000, 0 b 1 1 60 1 at 1700000001000000000", ""},
+		{"never recorded", base, call("a"), call("b"), "0 a 1 1 60 1 at 1900000000000000000, 0 b 1 1 60 1 at 1900000000000000000", "2" + undated},
 		{"long before the first second", base, call("a") + "#TS:1700000002\n" + call("b"), call("c"),
-			"0 a 1 1 60 1 at 1700000000000000000, 0 b 1 1 60 1 at 1700000002000000000, 0 c 1 1 60 1 at 1700000002000000000",
-			"1 CL.THROTTLE commands without a time were applied as of 2023-11-14T22:13:20Z, when the log's base was written"},
+			"0 a 1 1 60 1 at 1700000002000000000, 0 b 1 1 60 1 at 1700000002000000000, 0 c 1 1 60 1 at 1700000002000000000", "1" + undated},
 		{"long before one in another file", base, call("a"), "#TS:1700009999\n" + call("b") + "#TS:1700009999\n",
-			"0 a 1 1 60 1 at 1700000000000000000, 0 b 1 1 60 1 at 1700009999000000000",
-			"1 CL.THROTTLE commands without a time were applied as of 2023-11-14T22:13:20Z, when the log's base was written"},
-		{"before a clock that went back", base, call("a") + "#TS:1699999999\n", "", "0 a 1 1 60 1 at 1700000000000000000",
-			"1 CL.THROTTLE commands without a time were applied as of 2023-11-14T22:13:20Z, when the log's base was written"},
-		{"nothing known", "", call("a"), "", "", "left out: 1 CL.THROTTLE commands without a time (aof-timestamp-enabled records it)"},
-		{"a base that says nothing", string(rdbFile(10)), call("a"), "#TS:1700000001\n" + call("b"), "0 b 1 1 60 1 at 1700000001000000000",
-			"left out: 1 CL.THROTTLE commands without a time (aof-timestamp-enabled records it)"},
+			"0 a 1 1 60 1 at 1700009999000000000, 0 b 1 1 60 1 at 1700009999000000000", "1" + undated},
+		{"before a clock that went back", base, call("a") + "#TS:1699999999\n", "", "0 a 1 1 60 1 at 1700000000000000000", "1" + undated},
+		{"nothing known", "", call("a"), "", "0 a 1 1 60 1 at 1900000000000000000", "1" + undated},
+		{"a base that says nothing", string(rdbFile(10)), call("a"), "#TS:1700000001\n" + call("b"),
+			"0 a 1 1 60 1 at 1700000001000000000, 0 b 1 1 60 1 at 1700000001000000000", "1" + undated},
+		{"in a transaction", base, respOf("MULTI") + call("a") + respOf("EXEC"), "#TS:1700000009\n", "0 a 1 1 60 1 at 1700000009000000000", "1" + undated},
+		{"before a key that looks like a time", base, call("a") + string(AppendCommand(nil, []string{"DEL", "\n#TS:1700000001\r\n"})), "",
+			"0 a 1 1 60 1 at 1900000000000000000", "1" + undated},
 	} {
 		at := logOf(t, c.first)
 		manifest := "file appendonly.aof.1.incr.aof seq 1 type i\nfile appendonly.aof.2.incr.aof seq 2 type i\n"

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"strings"
-	"time"
 
 	"github.com/cellserver/cellserver/internal/vfs"
 )
@@ -29,26 +28,24 @@ type LoadOptions struct {
 // Loaded describes what was loaded.
 type Loaded struct {
 	Found
-	From           string // a snapshot's path, "the append only file", or "" if there was neither
-	BaseNanos      int64  // the clock in the snapshot, or in the base of the log; 0: none
-	Records        int64  // commands that were applied
-	OtherCommands  int64  // left out: commands that are not applied
-	Throttles      int64  // CL.THROTTLE applied as of a recorded time
-	TimelessCalls  int64  // CL.THROTTLE left out because their time is unknown
-	CallsSinceBase int64  // CL.THROTTLE applied as of the time of the base, for lack of a better one
-	TornFile       string
-	TornBytes      int64    // at the end of TornFile, left out
-	TornRecords    int64    // at least how many complete commands are among them
-	TornIn         string   // what TornFile ends in the middle of
-	files          []string // paths, in order
-	manifest       *manifest
-	wantsBase      bool         // a new base must replace all files
-	incrs          []loadedFile // as in the manifest
-	baseBytes      int64
-	doneBytes      int64 // of the files before the one being read
-	totalBytes     int64
-	commands       examples // of OtherCommands
-	baseNanos      int64    // when the base was written; set if CallsSinceBase is not 0
+	From          string // a snapshot's path, "the append only file", or "" if there was neither
+	BaseNanos     int64  // the clock in the snapshot, or in the base of the log; 0: none
+	Records       int64  // commands that were applied
+	OtherCommands int64  // left out: commands that are not applied
+	Throttles     int64  // CL.THROTTLE applied as of a recorded time
+	UndatedCalls  int64  // CL.THROTTLE applied as of the latest possible time, for lack of a recorded one
+	TornFile      string
+	TornBytes     int64    // at the end of TornFile, left out
+	TornRecords   int64    // at least how many complete commands are among them
+	TornIn        string   // what TornFile ends in the middle of
+	files         []string // paths, in order
+	manifest      *manifest
+	wantsBase     bool         // a new base must replace all files
+	incrs         []loadedFile // as in the manifest
+	baseBytes     int64
+	doneBytes     int64 // of the files before the one being read
+	totalBytes    int64
+	commands      examples // of OtherCommands
 }
 
 // loadedFile describes an increment that was loaded.
@@ -75,7 +72,6 @@ func (l *Loaded) Warning() string {
 		{l.OtherDatabases, "limits in databases that this server does not have"},
 		{l.Functions, "libraries of functions"},
 		{l.OtherCommands, "other commands"},
-		{l.TimelessCalls, "CL.THROTTLE commands without a time (aof-timestamp-enabled records it)"},
 	} {
 		if part.count > 0 {
 			parts = append(parts, fmt.Sprint(part.count, " ", part.what))
@@ -93,9 +89,9 @@ func (l *Loaded) Warning() string {
 			text += fmt.Sprintf("; among the %s: %s", of.what, strings.Join(of.examples, ", "))
 		}
 	}
-	if l.CallsSinceBase > 0 {
-		text = strings.TrimPrefix(fmt.Sprintf("%s; %d CL.THROTTLE commands without a time were applied as of %s, when the log's base was written", text, l.CallsSinceBase,
-			time.Unix(0, l.baseNanos).UTC().Format(time.RFC3339)), "; ")
+	if l.UndatedCalls > 0 {
+		text = strings.TrimPrefix(fmt.Sprintf("%s; %d CL.THROTTLE commands without a time count as recent, so their limits may be stricter for a while",
+			text, l.UndatedCalls), "; ")
 	}
 	return text
 }

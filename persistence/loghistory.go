@@ -2,6 +2,7 @@ package persistence
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 )
 
@@ -11,10 +12,15 @@ type history struct {
 	options LoadOptions
 	applier *Applier
 
-	recordedNanos int64   // of the last #TS:; 0: none so far
-	baseNanos     int64   // when the base was written; 0: unknown
-	sinceBase     int64   // calls applied as of baseNanos, because there was no #TS: yet
-	sinceBaseIn   *Loaded // where to report them
+	recordedNanos int64 // of the last #TS:; 0: none so far
+	baseNanos     int64 // when the base was written; 0: unknown
+
+	// See undated.go.
+	undated       int64     // calls that came before any #TS:
+	undatedIn     *Loaded   // where to report them
+	undatedNanos  int64     // the time of such calls at this point of the log; 0: not looked up yet
+	isDatedByLoad bool      // that is the time of the load
+	laterFiles    []logFile // those after the one being read
 }
 
 func newHistory(options LoadOptions) *history {
@@ -27,12 +33,11 @@ func newHistory(options LoadOptions) *history {
 }
 
 // times returns the times for the next command. A time to live counts from when its command was recorded, as far as that is
-// known. A call before the first #TS: is applied as of when the base was written, which is not later than the call: a state
-// from an earlier time never refuses a call that the true state allows.
+// known.
 func (h *history) times() Times {
 	at := Times{NowNanos: h.options.NowNanos, FromNanos: h.recordedNanos, CallNanos: h.recordedNanos}
 	if h.recordedNanos == 0 {
-		at.FromNanos, at.CallNanos = h.options.NowNanos, h.baseNanos
+		at.FromNanos, at.CallNanos = h.options.NowNanos, cmp.Or(h.undatedNanos, h.options.NowNanos)
 	}
 	return at
 }
@@ -52,7 +57,7 @@ func (h *history) count(e Event) error {
 	case Throttled:
 		loaded.Throttles++
 		if h.recordedNanos == 0 {
-			h.sinceBase, h.sinceBaseIn = h.sinceBase+1, loaded
+			h.undated, h.undatedIn = h.undated+1, loaded
 		}
 	case LongKey:
 		return loaded.leaveOut(&loaded.LongKeys, e.Key, h.options.Strict)
@@ -60,11 +65,6 @@ func (h *history) count(e Event) error {
 		return loaded.leaveOut(&loaded.OtherTypes, e.Key, h.options.Strict)
 	case OtherString:
 		return loaded.leaveOut(&loaded.OtherStrings, e.Key, h.options.Strict)
-	case NoTime:
-		loaded.TimelessCalls++
-		if h.options.Strict {
-			return errStrictCalls
-		}
 	case NoDatabase:
 		if e.Name == "select" { // only a key that is stored there would be lost
 			return nil
@@ -91,9 +91,11 @@ func (l *Loaded) leaveOutCommand(name []byte, strict bool) error {
 
 // end settles what is still open at the end of the log.
 func (h *history) end() error {
-	if h.sinceBase > 0 {
-		h.sinceBaseIn.CallsSinceBase += h.sinceBase
-		h.sinceBaseIn.baseNanos = h.baseNanos
+	if h.undated > 0 {
+		h.undatedIn.UndatedCalls += h.undated
+		if h.isDatedByLoad { // or each later load would charge them again
+			h.undatedIn.WantBase()
+		}
 		if h.options.Strict {
 			return errStrictCalls
 		}
@@ -106,7 +108,7 @@ func (h *history) end() error {
 // aof-timestamp-enabled may have been switched on long after they were made.
 func (h *history) recorded(nanos int64) {
 	if h.recordedNanos == 0 && h.baseNanos <= nanos && nanos-h.baseNanos <= nanosPerSecond {
-		h.sinceBase = 0
+		h.undated = 0
 	}
 	h.recordedNanos = nanos
 }
