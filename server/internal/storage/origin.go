@@ -17,7 +17,7 @@ func (s *Store) NewOrigin() persistence.Origin {
 }
 
 // Saves reports whether the server writes an AOF or snapshots.
-func (s *Store) Saves() bool { c := s.Config(); return c.AppendOnly || len(c.Save) > 0 }
+func (s *Store) Saves() bool { return s.Config().Saves() }
 
 // findOrigin gives the loaded keys their origin.
 func (l *load) findOrigin(found *persistence.Loaded, fromLog bool) {
