@@ -9,14 +9,14 @@ import (
 
 func TestLongestRow(t *testing.T) {
 	row := func(id string, bytes int) string {
-		return id + ",pro," + strings.Repeat("x", bytes-len("a,pro,\n")) + "\n"
+		return id + ",pro,\"\n" + strings.Repeat("x", bytes-len("a,pro,''\n\n")) + "\"\n"
 	}
 	const header = "id,plan,notes\n"
 	if got, err := read(header + row("a", maxRowBytes) + row("b", maxRowBytes) + "c,team,\n"); got != "a=pro b=pro c=team" || err != nil {
 		t.Errorf("at the bound: got %q and %v", got, err)
 	}
 	const want = "a row at or after line 3 is longer than the maximum of 4 MiB"
-	if _, err := read(header + row("a", 10) + row("b", maxRowBytes+1)); !strings.HasPrefix(fmt.Sprint(err), want) {
+	if _, err := read(header + row("a", 20) + row("b", maxRowBytes+1)); !strings.HasPrefix(fmt.Sprint(err), want) {
 		t.Errorf("past the bound: got %v, want %s", err, want)
 	}
 }

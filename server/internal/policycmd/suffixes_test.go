@@ -15,6 +15,7 @@ func TestReloadsLeaveOnlySuffixesInUse(t *testing.T) {
 	e := s.shards.At(0).Engine()
 	for reload := range reloads {
 		var file strings.Builder
+		file.WriteString("unchanged l 5/1h\n")
 		for i := range rules {
 			fmt.Fprintf(&file, "p%d l %d/1h\n", i, 10+reload)
 		}
@@ -25,6 +26,10 @@ func TestReloadsLeaveOnlySuffixesInUse(t *testing.T) {
 		for e.Sweep(true) {
 		}
 		s.do("check", "late", "p1", "1") // the first key with its suffix
+		s.do("check", "rare", "unchanged", "1")
+		if got := s.do("reset", "rare").String(); !strings.HasSuffix(got, "1") {
+			t.Fatalf("after reload %d, CL.RESET answers %s for a rule that had no key", reload, got)
+		}
 	}
 	suffixes := 0
 	e.Suffixes().Each("", func(string) { suffixes++ })
