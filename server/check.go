@@ -2,8 +2,6 @@ package server
 
 import (
 	"fmt"
-
-	"github.com/cellserver/cellserver/server/internal/argv"
 )
 
 // check panics if the state of a loop contradicts that of its connections. It is called between two passes: by loops under the
@@ -55,7 +53,7 @@ func (l *loop) check() {
 
 // chargeable adds up the memory that the connection should have been charged for.
 func (c *conn) chargeable() (bytes int) {
-	bytes = idleConnBytes + c.transportBytes + cap(c.buffer) + c.unsent.held + len(c.name) + len(c.libName) + len(c.libVer) + argv.TextBytes(c.tracking.prefixes)
+	bytes = idleConnBytes + c.transportBytes + cap(c.buffer) + c.unsent.held + len(c.name) + len(c.libName) + len(c.libVer)
 	if c.held != nil {
 		bytes += c.held.bytes
 	}

@@ -28,9 +28,6 @@ var memoryKinds = map[string]func(c *client){
 		}
 	},
 	"a name": func(c *client) { c.do("CLIENT", "SETNAME", strings.Repeat("x", 1_100_000)) },
-	"prefixes": func(c *client) {
-		c.do("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", strings.Repeat("x", 1_100_000))
-	},
 }
 
 func numbered(n int) (words []string) {

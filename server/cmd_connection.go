@@ -161,7 +161,7 @@ func (l *loop) resetConn(c *conn) {
 	c.setText(&c.name, "")
 	c.noEvict, c.noTouch = false, false
 	c.spareSocket()
-	c.setTracking(tracking{})
+	c.tracking = tracking{}
 	c.endTransaction()
 	c.routing = routing{}
 	l.server.welcome(c)

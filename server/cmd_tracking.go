@@ -1,12 +1,66 @@
 package server
 
 import (
-	"slices"
-	"strings"
-
+	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 )
+
+// This file keeps clients from caching. Limits change with time alone, so the server sends no invalidations, and a
+// cached value would stay for ever. Some clients turn tracking on whenever they connect, so that is accepted, and the
+// reads that Redis would track are refused. An invalidation after each read would be no safer: it can overtake a client
+// that is still storing the reply.
+
+const (
+	errTrackedRead = argv.ReplyError("ERR cellserver does not support client-side caching, because it sends no invalidations: " +
+		"read without the cache, or turn CLIENT TRACKING off")
+	// With BCAST, a client may cache what it reads on other connections, which the server cannot tell.
+	errBroadcast = argv.ReplyError("ERR cellserver does not support client-side caching with BCAST, because it sends no invalidations")
+)
+
+// tracking is what CLIENT TRACKING has set for a connection.
+type tracking struct {
+	on, optIn, optOut, noLoop bool
+	caching                   bool // CLIENT CACHING applies to the next command, or transaction
+	redirect                  int64
+}
+
+// mayCache reports whether the client may cache the reply to a read that it sends now.
+func (t *tracking) mayCache() bool {
+	switch {
+	case t.optIn:
+		return t.caching
+	case t.optOut:
+		return !t.caching
+	}
+	return t.on
+}
+
+// checkTracking refuses a read of keys whose reply the client may cache. Decisions write, so no client caches them.
+func checkTracking(_ *loop, c *conn, cmd *operation, words [][]byte, _ way) error {
+	if !c.tracking.mayCache() || !cmd.Has(command.ReadOnly) {
+		return nil
+	}
+	if first, end, _ := cmd.KeyIndexes(words); first < end {
+		return errTrackedRead
+	}
+	return nil
+}
+
+// endCaching resets what CLIENT CACHING has set, once a command has been judged. A CLIENT subcommand does not count,
+// and a transaction counts when it ends.
+func (c *conn) endCaching(cmd *operation) {
+	if !c.tracking.caching || cmd == nil {
+		return
+	}
+	c.tracking.caching = cmd.Container == "client" || cmd.Name == "multi" || c.multi != nil
+}
+
+// trackingOptions are the options of CLIENT TRACKING.
+type trackingOptions struct {
+	tracking
+	broadcast, hasPrefix bool
+}
 
 // clientTracking answers CLIENT TRACKING ON|OFF [REDIRECT id] [PREFIX p...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP].
 func clientTracking(l *loop, c *conn, args [][]byte, w *resp.Writer) {
@@ -24,19 +78,14 @@ func clientTracking(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		w.Error(err.Error())
 		return
 	}
-	switch {
-	case !on:
-		c.setTracking(tracking{})
-	case c.tracking.broadcast:
-		t.prefixes = append(c.tracking.prefixes, t.prefixes...)
-		c.setTracking(t)
-	default:
-		c.setTracking(t)
+	c.tracking = tracking{}
+	if on {
+		c.tracking = t.tracking
 	}
 	w.OK()
 }
 
-func parseTracking(l *loop, options [][]byte) (t tracking, err error) {
+func parseTracking(l *loop, options [][]byte) (t trackingOptions, err error) {
 	for i := 0; i < len(options); i++ {
 		hasValue := i+1 < len(options)
 		switch {
@@ -50,7 +99,7 @@ func parseTracking(l *loop, options [][]byte) (t tracking, err error) {
 			t.noLoop = true
 		case argv.Is(options[i], "PREFIX") && hasValue:
 			i++
-			t.prefixes = append(t.prefixes, string(options[i]))
+			t.hasPrefix = true
 		case argv.Is(options[i], "REDIRECT") && hasValue:
 			i++
 			id, ok := resp.ParseRedisInt(options[i])
@@ -71,13 +120,13 @@ func parseTracking(l *loop, options [][]byte) (t tracking, err error) {
 }
 
 // validate checks a setting against the one that it is to replace.
-func (t *tracking) validate(before *tracking) error {
+func (t *trackingOptions) validate(before *tracking) error {
 	switch {
 	case !t.on:
 		return nil
-	case len(t.prefixes) > 0 && !t.broadcast:
+	case t.hasPrefix && !t.broadcast:
 		return argv.ReplyError("ERR PREFIX option requires BCAST mode to be enabled")
-	case before.on && before.broadcast != t.broadcast:
+	case before.on && t.broadcast:
 		return argv.ReplyError("ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode.")
 	case t.broadcast && (t.optIn || t.optOut):
 		return argv.ReplyError("ERR OPTIN and OPTOUT are not compatible with BCAST")
@@ -85,26 +134,10 @@ func (t *tracking) validate(before *tracking) error {
 		return argv.ReplyError("ERR You can't specify both OPTIN mode and OPTOUT mode")
 	case t.optIn && before.optOut || t.optOut && before.optIn:
 		return argv.ReplyError("ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode.")
-	}
-	for i, prefix := range t.prefixes {
-		if other, found := overlapping(prefix, before.prefixes); found {
-			return argv.ReplyError("ERR Prefix '" + prefix + "' overlaps with an existing prefix '" + other + "'. Prefixes for a single client must not overlap.")
-		}
-		if other, found := overlapping(prefix, t.prefixes[i+1:]); found {
-			return argv.ReplyError("ERR Prefix '" + prefix + "' overlaps with another provided prefix '" + other + "'. Prefixes for a single client must not overlap.")
-		}
+	case t.broadcast:
+		return errBroadcast
 	}
 	return nil
-}
-
-func overlapping(prefix string, others []string) (other string, found bool) {
-	i := slices.IndexFunc(others, func(other string) bool {
-		return strings.HasPrefix(prefix, other) || strings.HasPrefix(other, prefix)
-	})
-	if i < 0 {
-		return "", false
-	}
-	return others[i], true
 }
 
 // clientCaching answers CLIENT CACHING YES|NO, which applies to the next command that is not a CLIENT subcommand.
@@ -133,7 +166,6 @@ func clientTrackingInfo(_ *loop, c *conn, _ [][]byte, w *resp.Writer) {
 			set  bool
 			name string
 		}{
-			{t.broadcast, "bcast"},
 			{t.optIn, "optin"}, {t.optIn && t.caching, "caching-yes"},
 			{t.optOut, "optout"}, {t.optOut && t.caching, "caching-no"},
 			{t.noLoop, "noloop"},
@@ -152,10 +184,7 @@ func clientTrackingInfo(_ *loop, c *conn, _ [][]byte, w *resp.Writer) {
 	w.BulkString("redirect")
 	w.Int(c.redirect())
 	w.BulkString("prefixes")
-	w.Array(len(c.tracking.prefixes))
-	for _, prefix := range c.tracking.prefixes {
-		w.BulkString(prefix)
-	}
+	w.Array(0)
 }
 
 func clientGetRedir(_ *loop, c *conn, _ [][]byte, w *resp.Writer) { w.Int(c.redirect()) }

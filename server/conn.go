@@ -8,7 +8,6 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/resp"
-	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/sockmem"
 )
 
@@ -190,29 +189,6 @@ type heldCommand struct {
 	words [][]byte
 	bytes int // of memory
 	err   error
-}
-
-// tracking is what CLIENT TRACKING has set for a connection. No invalidation is ever sent, because there is nothing to
-// invalidate: a client may cache only what it read with a cacheable command, and every value here changes by itself over time.
-// The setting is stored and reported, no more.
-type tracking struct {
-	on, broadcast, optIn, optOut, noLoop bool
-	caching                              bool // CLIENT CACHING applies to the next command
-	redirect                             int64
-	prefixes                             []string
-}
-
-// setTracking changes the connection's CLIENT TRACKING settings.
-func (c *conn) setTracking(t tracking) {
-	c.charge(argv.TextBytes(t.prefixes) - argv.TextBytes(c.tracking.prefixes))
-	c.tracking = t
-}
-
-// endCaching resets what CLIENT CACHING has set, unless the command is a CLIENT subcommand.
-func (t *tracking) endCaching(cmd *operation) {
-	if t.caching && cmd.Container != "client" {
-		t.caching = false
-	}
 }
 
 // A transaction holds the commands that a connection has queued since MULTI.

@@ -66,6 +66,7 @@ var gates = []gate{
 	{"loading", byConnection, judgeLoading, func(l *loop, _ *conn) bool { return !l.loading }},
 	{"busy", byConnection, judgeBusy, func(l *loop, _ *conn) bool { return !l.refusing }},
 	{"monitor", byConnection, judgeMonitor, func(_ *loop, c *conn) bool { return !c.monitoring }},
+	{"tracking", byConnection | 1<<byExec, checkTracking, nil},
 	{"pause", byConnection, judgePause, func(l *loop, _ *conn) bool { return l.paused == nil }},
 	{"congestion", byConnection, judgeCongestion, nil},
 }

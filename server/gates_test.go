@@ -115,6 +115,10 @@ var closedGates = []struct {
 		c.monitoring = true
 		return nil
 	}, [ways]string{asGiven: "ERR Replica can't *", asQueued: "ERR Replica can't *"}},
+	{"tracking", "TTL k", func(_ *loop, c *conn) error {
+		c.tracking.on = true
+		return nil
+	}, [ways]string{asGiven: errTrackedRead.Error(), asQueued: errTrackedRead.Error(), byExec: errTrackedRead.Error()}},
 	{"pause", "DEL k", func(l *loop, _ *conn) error {
 		l.paused = &clientPause{}
 		return nil

@@ -109,7 +109,6 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, short bool)
 	cmd, err := l.lookup(words)
 	if cmd != nil {
 		c.last = cmd
-		c.tracking.endCaching(cmd)
 	} else {
 		c.noteUnknownCommand(words)
 	}
@@ -124,6 +123,7 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, short bool)
 		}
 	}
 	c.asking = false
+	c.endCaching(cmd)
 	if err != nil {
 		c.noteRejection(cmd, err)
 	}

@@ -16,7 +16,7 @@ func (c *conn) line(nowNanos int64) string {
 		letter string
 	}{
 		{c.follows(), "S"}, {c.monitoring, "O"}, {c.subs != nil, "P"}, {c.multi != nil, "x"}, {c.waiting, "b"},
-		{c.tracking.on, "t"}, {c.tracking.broadcast, "B"}, {c.life == ending, "c"}, {c.life == killed, "A"},
+		{c.tracking.on, "t"}, {c.life == ending, "c"}, {c.life == killed, "A"},
 		{c.transport.IsUnix(), "U"}, {c.readOnly, "r"}, {c.noEvict, "e"}, {c.noTouch, "T"},
 	} {
 		if flag.set {

@@ -38,7 +38,7 @@ func (c *conn) endTransaction() {
 	if c.multi != nil {
 		c.charge(-c.multi.bytes)
 		c.letGo(c.multi.bytes)
-		c.multi = nil
+		c.multi, c.tracking.caching = nil, false
 	}
 }
 

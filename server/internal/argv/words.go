@@ -54,14 +54,6 @@ func MemoryOf(words [][]byte) (bytes int) {
 	return bytes
 }
 
-// TextBytes returns how many bytes of memory texts use.
-func TextBytes(texts []string) (bytes int) {
-	for _, text := range texts {
-		bytes += len(text) + wordBytes
-	}
-	return bytes
-}
-
 // A ReplyError is an error reply's text, without the leading '-'.
 type ReplyError string
 

@@ -48,8 +48,7 @@ func TestClonesShareNoMemory(t *testing.T) {
 }
 
 func TestMemoryIncludesHeaders(t *testing.T) {
-	words, texts := MemoryOf([][]byte{[]byte("DEL"), nil}), TextBytes([]string{"DEL", ""})
-	if words != 51 || texts != 51 {
-		t.Errorf("%d bytes of words and %d of texts, want 51", words, texts)
+	if got := MemoryOf([][]byte{[]byte("DEL"), nil}); got != 51 {
+		t.Errorf("%d bytes of words, want 51", got)
 	}
 }

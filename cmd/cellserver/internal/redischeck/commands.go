@@ -188,8 +188,8 @@ func checkFeatures(in info, r *Report) {
 	}
 	called := func(name string) bool { return number(pairs(in.fields["cmdstat_"+name])["calls"]) > 0 }
 	if in.number("tracking_total_keys")+in.number("tracking_total_prefixes") > 0 || called("client|caching") {
-		r.add(otherUse, "clients cache values by CLIENT TRACKING, and cellserver sends no invalidations")
+		r.add(otherUse, "clients cache values by CLIENT TRACKING, and cellserver refuses such reads, as it sends no invalidations")
 	} else if called("client|tracking") { // some clients always do in their handshake
-		r.add(note, "clients turn on CLIENT TRACKING; they must not cache values, as cellserver sends no invalidations")
+		r.add(note, "clients turn on CLIENT TRACKING; they must not cache values, as cellserver refuses the reads that it would track")
 	}
 }
