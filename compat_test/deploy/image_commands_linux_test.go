@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -152,6 +153,27 @@ func TestImageTakesRedisCommands(t *testing.T) {
 	s.want(s.entry("-p", s.port), 1, "write --port")
 	s.want(s.entry("bash", "-c", "redis-server"), 1, "this image runs")
 	s.want(s.entry("/missing.conf"), 1, "can't open config file")
+}
+
+func TestImageAppliesTheEnvironment(t *testing.T) {
+	t.Parallel()
+	s := newService(t)
+	kubernetes := append(s.env, "REDIS_PORT=tcp://10.0.0.1:6379", "REDIS_SERVICE_HOST=10.0.0.1")
+	for variable, command := range map[string][]string{
+		"VALKEY_EXTRA_FLAGS=--requirepass x":           {"valkey-server", "--requirepass", "y"},
+		"REDIS_PASSWORD=x":                             {},
+		"REDIS_ARGS=--requirepass x --user app on":     {"sh", "-c", "redis-server $REDIS_ARGS"},
+		"REDIS_EXTRA_FLAGS=--requirepass x --save 9 9": {},
+	} {
+		s.env = append(slices.Clone(kubernetes), variable)
+		s.up(s.entry(command...))
+		if got, err := s.client("x").ConfigGet(t.Context(), "requirepass").Result(); got["requirepass"] != "x" {
+			t.Errorf("with %s, the server has %q, %v", variable, got, err)
+		}
+		s.stop()
+	}
+	s.env = append(kubernetes, "REDIS_ARGS=--loadmodule /m/rejson.so")
+	s.want(s.entry(), 1, "the environment variable REDIS_ARGS")
 }
 
 func TestLinkOutsideTheImageListensOnLoopback(t *testing.T) {

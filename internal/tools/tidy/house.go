@@ -55,7 +55,7 @@ var cellserver = house{
 		"cmd/cellserver/internal/term":   {row: 0},
 
 		"cmd/cellserver/internal/accesslog":  {row: 10, only: ofCommands},
-		"cmd/cellserver/internal/container":  {row: 4, only: []string{"config"}},
+		"cmd/cellserver/internal/container":  {row: 4, only: []string{"config", "internal/bounded"}},
 		"cmd/cellserver/internal/rediscli":   {row: 4, only: []string{"resp", "internal/bounded", "internal/quoted"}},
 		"cmd/cellserver/internal/redischeck": {row: 4, only: []string{"acl", "command", "config", "keyspace", "internal/storeconn", "cmd/cellserver/internal/term"}},
 

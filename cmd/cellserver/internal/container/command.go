@@ -47,7 +47,14 @@ func endsWithStdin(args []string) bool { return args[len(args)-1] == "-" }
 // Load is Config.Load for the image's redis-server, which listens on all addresses because loopback
 // is the container's own. An option or the user's own configuration can say otherwise. The default
 // file cannot, since it is usually a copy of cellserver.conf, which names loopback.
-func Load(c *config.Config, args []string, stdin io.Reader) error {
+//
+// It also applies the environment variables of the images that this one replaces.
+func Load(c *config.Config, command []string, stdin io.Reader) error {
+	return load(c, command, stdin, defaultFile)
+}
+
+func load(c *config.Config, command []string, stdin io.Reader, defaultFile string) error {
+	args := command
 	c.Bind = []string{"*", "-::*"}
 	if len(args) == 0 || strings.HasPrefix(args[0], "--") && !endsWithStdin(args) {
 		args = slices.Concat([]string{defaultFile}, args)
@@ -57,10 +64,17 @@ func Load(c *config.Config, args []string, stdin io.Reader) error {
 			return err
 		}
 	}
+	args, err := withEnvironment(c, command, args)
+	if err != nil {
+		return err
+	}
 	if args[0] == defaultFile {
 		args = slices.Concat([]string{defaultFile, "--bind"}, c.Bind, args[1:])
 	}
 	if err := c.Load(args, stdin); err != nil {
+		return err
+	}
+	if err := applyPassword(c, command); err != nil {
 		return err
 	}
 	return checkReadable(c.Path(c.ACLFile))
