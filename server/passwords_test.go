@@ -3,26 +3,29 @@ package server
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/cellserver/cellserver/acl"
+	"github.com/cellserver/cellserver/server/internal/aclcmd"
 )
 
 // A passwordSetup is a folder with a configuration, which a test starts, edits and starts again.
 type passwordSetup struct {
-	t       *testing.T
-	folder  string
-	options []string
+	t        *testing.T
+	folder   string
+	options  []string
+	warnings []string // of the last check
 }
 
 // newPasswordSetup writes main.conf and the other files. In them, HASH_A stands for the hash of the password a.
 func newPasswordSetup(t *testing.T, conf, aclFile string, passwordFiles map[string]string, options string) *passwordSetup {
 	hashes := strings.NewReplacer("HASH_A", "#"+acl.Hash("a"), "HASH_B", "#"+acl.Hash("b"))
-	p := &passwordSetup{t, writeFiles(t, map[string]string{
+	p := &passwordSetup{t: t, folder: writeFiles(t, map[string]string{
 		"main.conf": hashes.Replace(conf) + "\n", "users.acl": hashes.Replace(aclFile), "secret.conf": "requirepass a\n",
-	}), strings.Fields(hashes.Replace(options))}
+	}), options: strings.Fields(hashes.Replace(options))}
 	if aclFile != "" {
 		p.options = append(p.options, "--aclfile", filepath.Join(p.folder, "users.acl"))
 	}
@@ -48,7 +51,8 @@ func (p *passwordSetup) check() error {
 	if err := CheckConfig(c); err != nil {
 		return err
 	}
-	_, err := CheckConfigFiles(c)
+	_, err := CheckConfigFiles(&c)
+	p.warnings = c.Warnings
 	return err
 }
 
@@ -99,6 +103,7 @@ func TestConfiguredPasswordsHaveEffect(t *testing.T) {
 		options       string
 		accepted      string
 		fault         string
+		isWarnedOf    bool
 	}{
 		{conf: "requirepass a", aclFile: "user app on >b", accepted: "a"},
 		{conf: "requirepass a", aclFile: "user default on nopass" + all, accepted: "a"},
@@ -118,7 +123,7 @@ func TestConfiguredPasswordsHaveEffect(t *testing.T) {
 		{conf: "requirepass a", passwordFiles: files{"default": "b"}, fault: "different passwords"},
 		// As Redis and earlier releases rewrite a file. In the second, ACL SETUSER has revoked requirepass.
 		{conf: "requirepass a\nuser default on HASH_A" + all, accepted: "a"},
-		{conf: "requirepass a\nuser default on HASH_B" + all, accepted: "b"},
+		{conf: "requirepass a\nuser default on HASH_B" + all, accepted: "b", isWarnedOf: true},
 		{conf: "requirepass a\nuser default on HASH_A" + all, passwordFiles: files{"default": "b"}, accepted: "ab"},
 		{conf: "include secret.conf\nrequirepass \"\"\nuser default on nopass" + all, accepted: "open"},
 	} {
@@ -127,6 +132,9 @@ func TestConfiguredPasswordsHaveEffect(t *testing.T) {
 		if row.fault == "" {
 			if _, got := p.start(); got != row.accepted || checked != nil {
 				t.Errorf("%+v: accepts %q; the check says %v", row, got, checked)
+			}
+			if slices.Contains(p.warnings, aclcmd.LostRequirePass) != row.isWarnedOf {
+				t.Errorf("%+v: the check warns of %q", row, p.warnings)
 			}
 			continue
 		}

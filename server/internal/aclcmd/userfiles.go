@@ -23,12 +23,15 @@ var tabAfterPassword = regexp.MustCompile(` >[^ ]*\t`)
 // openDefault matches the line of ACL LIST for a default user that may run all commands, or all but some.
 var openDefault = regexp.MustCompile(`^user default .* \+@all( |$)`)
 
+// LostRequirePass is the warning for users that have just been loaded, and of which HasLostRequirePass is true.
+const LostRequirePass = "requirepass has no effect, because the line 'user default' has the hash of another password. " +
+	"To use requirepass, remove the rules that begin with # from that line. Otherwise, remove requirepass"
+
 // warnOfUsers logs what is valid in the users just loaded, but probably a mistake.
 func (u *Users) warnOfUsers(c *config.Config) {
 	switch user := u.Store.Default(); {
 	case u.Store.HasLostRequirePass():
-		u.Log.Warning("requirepass has no effect, because the line 'user default' has the hash of another password. " +
-			"To use requirepass, remove the rules that begin with # from that line. Otherwise, remove requirepass")
+		u.Log.Warning(LostRequirePass)
 	case c.RequirePass != "" && slices.Contains(u.Store.Describe(user).Flags, "off"):
 		u.Log.Warning("Nobody can log in with requirepass, because the line 'user default' lacks the rule 'on'")
 	case !user.NeedsNoPassword(), hasDefaultPasswordFile(c):

@@ -21,7 +21,7 @@ func checkConfig(call *cli.Call) error {
 	if err := server.CheckConfig(settings); err != nil {
 		return err
 	}
-	unread, err := server.CheckConfigFiles(settings)
+	unread, err := server.CheckConfigFiles(&settings)
 	if err != nil {
 		return err
 	}
