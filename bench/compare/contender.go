@@ -4,7 +4,6 @@ import (
 	_ "embed"
 	"slices"
 	"strconv"
-	"strings"
 )
 
 // The kinds of servers, as -references and the report spell them.
@@ -32,9 +31,8 @@ type contender struct {
 
 // A deployment is how a server is set up. The zero value is a bare server.
 type deployment struct {
-	aof        bool   // with everysec
-	skipping   string // what cellserver keeps out of the AOF, as flags
-	noRewrites bool   // no rewrite begins by itself
+	saving     saving
+	noRewrites bool // no rewrite begins by itself
 
 	user        bool // calls come from appUser
 	tls         bool // for calls and for the replica
@@ -43,13 +41,22 @@ type deployment struct {
 }
 
 // advised is the deployment that the manual advises, except that every call is written.
-var advised = deployment{aof: true, user: true, tls: true, replica: true}
+var advised = deployment{saving: everyCall, user: true, tls: true, replica: true}
 
-// What deploy/durable.conf keeps out of the AOF, and the first half of that.
+// A saving says what a server writes to its disk.
+type saving int
+
 const (
-	shipped    = onlyMinTTL + " --aof-slack-percent 0.1"
-	onlyMinTTL = "--aof-min-ttl 5"
+	nothing    saving = iota
+	byDefault         // it has no settings for that
+	longLimits        // an AOF with everysec, from which cellserver leaves out what its default does
+	everyCall         // an AOF with everysec
 )
+
+// hasAOF is for the default of today's cellserver too, but not for that of a baseline.
+func (c contender) hasAOF() bool {
+	return c.saving >= longLimits || c.saving == byDefault && (c.kind == cellserver || c.kind == null)
+}
 
 // The restricted user. The keys of the calls match its last pattern.
 const (
@@ -98,12 +105,14 @@ func (p plan) argv(c contender) []string {
 			argv = append(argv, flags...)
 		}
 	}
-	add(c.aof, "--appendonly", "yes", "--appendfsync", "everysec")
-	add(c.kind == cellserver, strings.Fields(c.skipping)...) // a baseline may not know these directives
+	add(c.saving >= longLimits, "--appendonly", "yes", "--appendfsync", "everysec")
+	add(c.saving == longLimits && (c.kind == cellserver || c.kind == baseline), "--aof-min-ttl", "5")
 	add(c.noRewrites, "--auto-aof-rewrite-percentage", "0")
 	add(c.tls, tlsOptions...)
 	// The link must outlast a replica that falls behind or is paused: a full resync would be measured.
 	add(c.replica, "--client-output-buffer-limit", "replica 0 0 0", "--repl-timeout", "3600")
 	add(c.policies != "", "--policy-file", policyFile)
-	return slices.Concat(argv, []string{"--bind", "127.0.0.1", "--save", ""}, c.options)
+	add(true, "--bind", "127.0.0.1")
+	add(c.saving != byDefault, "--save", "")
+	return slices.Concat(argv, c.options)
 }

@@ -24,7 +24,7 @@ func (b *bench) crash(ctx context.Context) error {
 }
 
 func (b *bench) timeCrash(ctx context.Context, kind string) (figures, error) {
-	s, err := b.startFilled(ctx, kind, contender{kind: kind, deployment: durableConf}, longLived)
+	s, err := b.startFilled(ctx, kind, contender{kind: kind, deployment: alike}, longLived)
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@
 //	go run ./bench/compare shards        # several shards beside separate servers, and peers with I/O threads
 //	go run ./bench/compare latency       # latency against offered load, for the plot
 //	go run ./bench/compare steady        # latency of each kind of call at one rate
-//	go run ./bench/compare sustained     # ten minutes under durable.conf: one server, three nodes, a busy disk
+//	go run ./bench/compare sustained     # ten minutes with the defaults: one server, three nodes, a busy disk
 //	go run ./bench/compare policies      # CPU time of CL.CHECK and its kin; memory of plans and tickets
 //	go run ./bench/compare algorithms    # CPU time and memory of each algorithm
 //	go run ./bench/compare growth        # each command beside 10 and 100 times the tickets, callers or places
@@ -21,7 +21,7 @@
 //
 // Each mode takes some minutes, and lists its flags with -h. The command needs Linux, two cores, taskset,
 // chrt and redis-server, of which it takes the first in PATH. Each server has its own folder below -dir,
-// which should be on a real disk. No server has save points, so none takes a snapshot unasked.
+// which should be on a real disk. Only a server with its default settings has save points.
 //
 // # The servers
 //
@@ -58,7 +58,9 @@
 //
 // Package loadgen runs a closed loop on keys that all exist. The calls are CL.THROTTLE key 9999 1 3600 1.
 // With -form short-lived they are CL.THROTTLE key 100 1000 60 1, whose key lives for 60 ms, so that most
-// calls create theirs. In mode deployed each row has a server of its own, and -rows selects from:
+// calls create theirs. With -form per-minute they are CL.THROTTLE key 15 30 60 1, whose key lives for two
+// seconds. In mode throughput each server has its default settings, or with -bare no persistence. In mode
+// deployed each row has a server of its own, and -rows selects from:
 //
 //	row          beside       what differs from a bare server
 //	bare                      nothing; with -baseline, it compares the two bare servers
@@ -69,11 +71,11 @@
 //	aof          bare         the AOF, with everysec and default rewrites
 //	all          Redis        user, tls, replica and aof, on both servers; the replica's link has TLS too
 //	check-bare                CL.CHECK by a policy of 100/1m burst 20 and 10000/month
-//	check        check-bare   the same, with the AOF as deploy/durable.conf has it
+//	check        check-bare   the same, with the default AOF
 //
 // # Mode shapes
 //
-// The servers and keys are those of mode throughput, and -rows selects from:
+// The servers and keys are those of mode throughput with -bare, and -rows selects from:
 //
 //	multi-1, multi-16     MULTI, one call and EXEC, in pipelines of 1 and of 16 transactions
 //	redis-py              MULTI, ten calls and EXEC, which is what redis-py's pipeline() sends by default
@@ -90,7 +92,7 @@
 //
 //	throttle   long-lived CL.THROTTLE; for Valkey, INCR without even an expiry
 //	check      CL.CHECK
-//	durable    the same, with the AOF of deploy/durable.conf and no rewrite
+//	durable    the same, with the default AOF and no rewrite
 //	hot        short-lived CL.THROTTLE on one key
 //
 // # Modes latency and steady
@@ -104,7 +106,7 @@
 // sleeps between calls to such a server, and waking up counts as latency. The replica's lag is the part of
 // a round's changes that it lacks at the end, as a time. Above 100 ms, the rate cannot last.
 //
-// In mode steady, -rows selects from these. As shipped means a user, TLS and the AOF of deploy/durable.conf.
+// In mode steady, -rows selects from these. As shipped means a user, TLS and the default AOF.
 //
 //	row             calls                     server
 //	throttle-bare   short-lived CL.THROTTLE   bare
@@ -113,7 +115,6 @@
 //	check-bare      CL.CHECK                  bare
 //	check           CL.CHECK                  as shipped
 //	check-rewrite   CL.CHECK                  as shipped, with BGREWRITEAOF after an eighth of each turn
-//	check-0         CL.CHECK                  as shipped, but with aof-slack-percent 0
 //
 // # Mode sustained
 //
@@ -122,8 +123,8 @@
 //
 //	bare         a bare server
 //	floor        the same, while another process writes 92 bytes for each call, as an AOF's record has
-//	durable      the AOF of deploy/durable.conf
-//	baseline     the same with the binary of -baseline
+//	durable      the default settings
+//	baseline     the binary of -baseline, with an AOF that skips the same calls
 //	redis        the peer, with an AOF that is synced once a second
 //	tmpfs        durable, with its files in /dev/shm
 //	rewrite      the same, with BGREWRITEAOF after an eighth of the turn; meant for -seconds 8

@@ -100,7 +100,7 @@ func (b *bench) measureGrowth(ctx context.Context, c growthCase) error {
 	sizes := c.sizes(b.keys)
 	var servers []*server
 	for _, size := range sizes {
-		s, err := b.startGrown(ctx, c.fill, size, deployment{aof: true, noRewrites: true})
+		s, err := b.startGrown(ctx, c.fill, size, deployment{saving: everyCall, noRewrites: true})
 		if err != nil {
 			return err
 		}

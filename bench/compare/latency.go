@@ -112,12 +112,11 @@ func (b *bench) formatPoints(curves []*curve) string {
 
 var steadySetups = map[string]setup{
 	"throttle-bare": {shortLived, deployment{}, ""},
-	"throttle":      {shortLived, deployment{aof: true, skipping: shipped, user: true, tls: true}, "throttle-bare"},
-	"written":       {longLived, deployment{aof: true, skipping: shipped, user: true, tls: true}, ""},
+	"throttle":      {shortLived, deployment{saving: byDefault, user: true, tls: true}, "throttle-bare"},
+	"written":       {longLived, deployment{saving: byDefault, user: true, tls: true}, ""},
 	"check-bare":    {check, deployment{}, ""},
-	"check":         {check, deployment{aof: true, skipping: shipped, user: true, tls: true}, "check-bare"},
-	"check-rewrite": {check, deployment{aof: true, skipping: shipped, user: true, tls: true, noRewrites: true}, "check-bare"},
-	"check-0":       {check, deployment{aof: true, skipping: onlyMinTTL, user: true, tls: true}, "check-bare"},
+	"check":         {check, deployment{saving: byDefault, user: true, tls: true}, "check-bare"},
+	"check-rewrite": {check, deployment{saving: byDefault, user: true, tls: true, noRewrites: true}, "check-bare"},
 }
 
 func defineSteady(p *plan, flags *flag.FlagSet) {
@@ -226,7 +225,7 @@ func (s *server) written(ctx context.Context) (w written, err error) {
 	var errs [4]error
 	w.diskBytes, errs[0] = numberOf(s.proc("io"), "write_bytes")
 	w.streamBytes, errs[1] = s.info(ctx, "replication", "master_repl_offset")
-	if s.aof {
+	if s.hasAOF() {
 		w.rewrites, errs[2] = s.info(ctx, "persistence", "aof_rewrites")
 		w.baseBytes, errs[3] = s.info(ctx, "persistence", "aof_base_size")
 	}

@@ -54,15 +54,17 @@ func TestCommandLines(t *testing.T) {
 	if err != nil || p.references[0] != redisCell {
 		t.Fatalf("references %v, %v", p.references, err)
 	}
-	durable := deployment{aof: true, skipping: shipped}
+	const bind, unsaved, aof = " --bind 127.0.0.1", " --bind 127.0.0.1 --save ", " --appendonly yes --appendfsync everysec"
 	for want, c := range map[string]contender{
-		"/new --shards 2":                                                    {kind: cellserver},
-		"/new --shards 2 --constant-reply yes":                               {kind: null},
-		"redis-server --loadmodule /cell.so":                                 {kind: p.peer()},
-		"/old --shards 2 --appendonly yes --appendfsync everysec":            {kind: baseline, deployment: durable},
-		"/new --shards 2 --appendonly yes --appendfsync everysec " + shipped: {kind: cellserver, deployment: durable},
+		"/new --shards 2" + unsaved:                            {kind: cellserver},
+		"/new --shards 2" + bind:                               {kind: cellserver, deployment: defaults},
+		"/new --shards 2" + aof + unsaved:                      {kind: cellserver, deployment: deployment{saving: everyCall}},
+		"/new --shards 2 --constant-reply yes" + unsaved:       {kind: null},
+		"/old --shards 2" + aof + " --aof-min-ttl 5" + unsaved: {kind: baseline, deployment: alike},
+		"redis-server --loadmodule /cell.so" + bind:            {kind: p.peer(), deployment: defaults},
+		"redis-server --loadmodule /cell.so" + aof + unsaved:   {kind: p.peer(), deployment: alike},
 	} {
-		if got := filepath.ToSlash(strings.Join(p.argv(c), " ")); !strings.HasSuffix(got, want+" --bind 127.0.0.1 --save ") {
+		if got := filepath.ToSlash(strings.Join(p.argv(c), " ")); !strings.HasSuffix(got, want) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

@@ -64,6 +64,7 @@ type plan struct {
 	form, points      string
 	rate, memoryCalls int
 	idle              int
+	bare              bool
 }
 
 // parsePlan reads the command line.

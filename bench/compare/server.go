@@ -106,7 +106,7 @@ func (b *bench) boot(ctx context.Context, s *server, name, cores string, prefix 
 // follow starts the server's replica, and returns when its link is up.
 func (b *bench) follow(ctx context.Context, s *server) (err error) {
 	c := s.contender
-	c.aof, c.options = false, []string{"--replicaof", fmt.Sprint("127.0.0.1 ", cmp.Or(s.tlsPort, s.port))}
+	c.saving, c.options = nothing, []string{"--replicaof", fmt.Sprint("127.0.0.1 ", cmp.Or(s.tlsPort, s.port))}
 	if s.follower, err = b.newServer(c); err != nil {
 		return err
 	}
@@ -194,7 +194,7 @@ func (s *server) replicaBehind(ctx context.Context) (float64, error) {
 // settle returns when the server and its replica have completed all the work that a load has caused,
 // and the kernel has nothing left to write for them.
 func (s *server) settle(ctx context.Context) error {
-	if s.aof {
+	if s.hasAOF() {
 		if err := sleep(ctx, aofLag); err != nil {
 			return err
 		}
@@ -209,7 +209,7 @@ func (s *server) settle(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.waitQuiet(ctx); err != nil || !s.aof {
+	if err := s.waitQuiet(ctx); err != nil || !s.hasAOF() {
 		return err
 	}
 	if err := s.requireInfo(ctx, "persistence", "ok", "aof_last_bgrewrite_status"); err != nil {

@@ -48,7 +48,7 @@ func defineShapes(p *plan, flags *flag.FlagSet) {
 
 // shapes measures the CPU time of a call on bare servers, in each shape.
 func (b *bench) shapes(ctx context.Context) error {
-	kinds, servers, err := b.startBare(ctx, longLived)
+	kinds, servers, err := b.startAll(ctx, deployment{}, longLived)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ const hotKey = "hot"
 var shardLoads = []shardLoad{
 	{"throttle", longLived, deployment{}, 128},
 	{"check", check, deployment{}, 16},
-	{"durable", check, deployment{aof: true, skipping: shipped, noRewrites: true}, 16},
+	{"durable", check, deployment{saving: byDefault, noRewrites: true}, 16},
 	{hotKey, shortLived, deployment{}, 128},
 }
 
@@ -109,7 +109,7 @@ func (b *bench) compareShards(ctx context.Context, n int, load shardLoad) (err e
 	add(true, theShards, cellserver, 1, n)
 	add(has(oneShard), oneShard, cellserver, 1, 1)
 	add(has(tooMany) && isPlain && n == runtime.NumCPU(), fmt.Sprint(4*n, " shards"), cellserver, 1, 4*n)
-	add(b.baseline != "" && !load.aof, baseline, baseline, 1, n)
+	add(b.baseline != "" && load.saving == nothing, baseline, baseline, 1, n)
 	add(has(redisCell) && isPlain && b.cellModule != "", redisCell, redisCell, 1, n)
 	add(has(valkey) && isPlain && noValkey == nil, "valkey, INCR", valkey, 1, n)
 	for _, depth := range b.depths {

@@ -52,7 +52,7 @@ func (b *bench) timeStarts(ctx context.Context, kind string) (figures, error) {
 		return nil, err
 	}
 
-	s.aof = true
+	s.saving = everyCall
 	if _, err := s.call(ctx, "CONFIG", "SET", "appendonly", "yes"); err != nil {
 		return nil, err
 	}

@@ -28,7 +28,6 @@ const (
 type scene struct {
 	kind string // or besidePeer
 	deployment
-	options   []string
 	inMemory  bool // its files are on a tmpfs
 	neighbour neighbour
 	route     route
@@ -36,23 +35,24 @@ type scene struct {
 }
 
 var (
-	durableConf = deployment{aof: true, skipping: shipped}
-	scenes      = map[string]scene{
+	defaults = deployment{saving: byDefault}
+	alike    = deployment{saving: longLimits} // for servers with other defaults
+	scenes   = map[string]scene{
 		"bare":       {kind: cellserver},
 		"floor":      {kind: cellserver, neighbour: writesAsMuch, beside: []string{"bare"}},
-		"durable":    {kind: cellserver, deployment: durableConf, beside: []string{"bare", "floor", "baseline", "redis"}},
-		"baseline":   {kind: baseline, deployment: durableConf, options: strings.Fields(shipped), beside: []string{"bare"}},
-		"redis":      {kind: besidePeer, deployment: durableConf},
-		"tmpfs":      {kind: cellserver, deployment: durableConf, inMemory: true, beside: []string{"bare"}},
-		"rewrite":    {kind: cellserver, deployment: deployment{aof: true, skipping: shipped, noRewrites: true}, inMemory: true, beside: []string{"tmpfs"}},
+		"durable":    {kind: cellserver, deployment: defaults, beside: []string{"bare", "floor", "baseline", "redis"}},
+		"baseline":   {kind: baseline, deployment: alike, beside: []string{"bare"}},
+		"redis":      {kind: besidePeer, deployment: alike},
+		"tmpfs":      {kind: cellserver, deployment: defaults, inMemory: true, beside: []string{"bare"}},
+		"rewrite":    {kind: cellserver, deployment: deployment{saving: byDefault, noRewrites: true}, inMemory: true, beside: []string{"tmpfs"}},
 		"busy-bare":  {kind: cellserver, neighbour: keepsDiskBusy},
-		"busy":       {kind: cellserver, deployment: durableConf, neighbour: keepsDiskBusy, beside: []string{"busy-bare", "busy-redis"}},
-		"busy-redis": {kind: besidePeer, deployment: durableConf, neighbour: keepsDiskBusy},
-		"copy":       {kind: cellserver, deployment: durableConf, neighbour: copiesFiles, beside: []string{"copy-bare", "copy-old"}},
+		"busy":       {kind: cellserver, deployment: defaults, neighbour: keepsDiskBusy, beside: []string{"busy-bare", "busy-redis"}},
+		"busy-redis": {kind: besidePeer, deployment: alike, neighbour: keepsDiskBusy},
+		"copy":       {kind: cellserver, deployment: defaults, neighbour: copiesFiles, beside: []string{"copy-bare", "copy-old"}},
 		"copy-bare":  {kind: cellserver, neighbour: copiesFiles},
-		"copy-old":   {kind: baseline, deployment: durableConf, options: strings.Fields(shipped), neighbour: copiesFiles},
-		"master":     {kind: cellserver, deployment: durableConf, route: toMaster, beside: []string{"durable"}},
-		"relay":      {kind: cellserver, deployment: durableConf, route: throughRelay, beside: []string{"master"}},
+		"copy-old":   {kind: baseline, deployment: alike, neighbour: copiesFiles},
+		"master":     {kind: cellserver, deployment: defaults, route: toMaster, beside: []string{"durable"}},
+		"relay":      {kind: cellserver, deployment: defaults, route: throughRelay, beside: []string{"master"}},
 	}
 )
 
@@ -64,7 +64,7 @@ func defineSustained(p *plan, flags *flag.FlagSet) {
 	defineBaseline(p, flags)
 }
 
-// sustained measures latency under durable.conf, in turns that are long enough for many rewrites.
+// sustained measures latency with the default settings, in turns that are long enough for many rewrites.
 func (b *bench) sustained(ctx context.Context) error {
 	form, err := loadgen.FormNamed(b.form)
 	if err != nil {
@@ -111,7 +111,7 @@ func (b *bench) sustain(ctx context.Context, name string, form loadgen.Form) (f 
 // startScene starts and fills the servers of a row, and returns the one that decides.
 func (b *bench) startScene(ctx context.Context, name string, form loadgen.Form) (*server, error) {
 	scene := scenes[name]
-	c := contender{kind: scene.kind, deployment: scene.deployment, options: scene.options, policies: form.Policy}
+	c := contender{kind: scene.kind, deployment: scene.deployment, policies: form.Policy}
 	if c.kind == besidePeer {
 		c.kind = b.peer()
 	}
@@ -161,7 +161,7 @@ func (b *bench) startCluster(ctx context.Context, c contender, cores ...string) 
 
 // rewriteAOF gives the AOF, if there is one, a base with all keys.
 func (s *server) rewriteAOF(ctx context.Context) error {
-	if !s.aof {
+	if !s.hasAOF() {
 		return nil
 	}
 	err := s.await(ctx, startLimit, quietInterval, func() error { // another may be running

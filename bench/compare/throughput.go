@@ -24,18 +24,19 @@ func defineThroughput(p *plan, flags *flag.FlagSet) {
 	p.depths, p.references = []int{1, 16, 128}, []string{p.peer(), null}
 	defineCounts(flags, &p.depths, "depths", "lengths of the pipelines")
 	defineNames(flags, &p.references, "references", slices.Compact([]string{p.peer(), redisLua, redisIncrex, null}))
-	flags.StringVar(&p.form, "form", longLived, "of the calls: plain or short-lived; without references, any that bench/load has")
+	flags.BoolVar(&p.bare, "bare", false, "turn persistence off, in place of each server's default settings")
+	flags.StringVar(&p.form, "form", longLived, "of the calls: plain, per-minute or short-lived; without references, any that bench/load has")
 	defineBaseline(p, flags)
 }
 
-// startBare starts and fills a bare cellserver, the references and the baseline, in that order.
-func (b *bench) startBare(ctx context.Context, form string) (kinds []string, servers []*server, err error) {
+// startAll starts and fills cellserver, the references and the baseline, in that order.
+func (b *bench) startAll(ctx context.Context, d deployment, form string) (kinds []string, servers []*server, err error) {
 	kinds = append([]string{cellserver}, b.references...)
 	if b.baseline != "" {
 		kinds = append(kinds, baseline)
 	}
 	for _, kind := range kinds {
-		s, err := b.startFilled(ctx, kind, contender{kind: kind}, form)
+		s, err := b.startFilled(ctx, kind, contender{kind: kind, deployment: d}, form)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -44,9 +45,13 @@ func (b *bench) startBare(ctx context.Context, form string) (kinds []string, ser
 	return kinds, servers, nil
 }
 
-// throughput measures the CPU time of a call on bare servers, at each depth.
+// throughput measures the CPU time of a call at each depth.
 func (b *bench) throughput(ctx context.Context) error {
-	kinds, servers, err := b.startBare(ctx, b.form)
+	d := deployment{saving: byDefault}
+	if b.bare {
+		d.saving = nothing
+	}
+	kinds, servers, err := b.startAll(ctx, d, b.form)
 	if err != nil {
 		return err
 	}
@@ -79,10 +84,10 @@ var deployedSetups = map[string]setup{
 	"user":       {longLived, deployment{user: true}, "bare"},
 	"tls":        {longLived, deployment{tls: true}, "bare"},
 	"replica":    {longLived, deployment{replica: true}, "bare"},
-	"aof":        {longLived, deployment{aof: true}, "bare"},
+	"aof":        {longLived, deployment{saving: everyCall}, "bare"},
 	"all":        {longLived, advised, besidePeer},
 	"check-bare": {check, deployment{}, ""},
-	"check":      {check, deployment{aof: true, skipping: shipped}, "check-bare"},
+	"check":      {check, deployment{saving: byDefault}, "check-bare"},
 }
 
 func defineDeployed(p *plan, flags *flag.FlagSet) {

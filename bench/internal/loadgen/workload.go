@@ -53,6 +53,7 @@ func Forms() []Form {
 		three,
 		long("increx", "INCREX "+key+" UBOUND 10000 EX 86400 ENX BYINT 1"),
 		// A key lives for 60 ms after a call, so most calls create theirs.
+		{Name: "per-minute", Words: strings.Fields("CL.THROTTLE " + key + " 15 30 60 1"), Limit: 16, Quantity: 1},
 		{Name: "short-lived", Words: strings.Fields("CL.THROTTLE " + key + " 100 1000 60 1"), Limit: 101, Quantity: 1},
 		{Name: "check", Words: strings.Fields("CL.CHECK " + key + " load 1"), Limit: 20, Quantity: 1,
 			Policy: fmt.Sprintf("load minute 100/1m burst 20\nload month %d/month\n", MonthLimit)},
