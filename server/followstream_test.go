@@ -75,7 +75,7 @@ var syncedOffset = regexp.MustCompile(` "FACK" "\d+"`)
 // expect reads a command, and answers it.
 func (m fakeMaster) expect(command, answer string) {
 	m.t.Helper()
-	if got := syncedOffset.ReplaceAllString(m.reply(), ""); got != command {
+	if got := m.reply(); got != command && syncedOffset.ReplaceAllString(got, "") != command {
 		m.t.Fatalf("got %s, want %s", got, command)
 	}
 	m.send(answer)

@@ -34,11 +34,7 @@ func TestShippedClusters(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newFleet(t)
-			durable := filepath.Join(repository, "deploy/durable.conf")
-			pairs := []string{
-				"deploy/durable.conf", durable, "/etc/durable.conf", durable, "/etc/cellserver.conf", filepath.Join(repository, "cellserver.conf"),
-				"/dev/shm/passwords", passwords,
-			}
+			pairs := []string{"/etc/cellserver.conf", filepath.Join(repository, "cellserver.conf"), "/dev/shm/passwords", passwords}
 			var nodes []*managedNode
 			for i := 1; i <= 3; i++ {
 				n := &managedNode{fleet: f, port: testenv.FreePort(t), standalonePort: testenv.FreePort(t)}

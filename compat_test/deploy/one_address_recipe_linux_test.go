@@ -15,14 +15,10 @@ func TestRecipeOneAddress(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	steps := harness.CodeBlocks(t, "operate/high-availability.md", "Three nodes at one address", 2)
-	durable, err := filepath.Abs("../../deploy/durable.conf")
-	if err != nil {
-		t.Fatal(err)
-	}
 	f := newFleet(t)
 	passwords := t.TempDir()
 	harness.WriteText(t, filepath.Join(passwords, "default"), firstPassword)
-	pairs := []string{"\\\n", "", `"$PASSWORDS"`, passwords, "deploy/durable.conf", durable}
+	pairs := []string{"\\\n", "", `"$PASSWORDS"`, passwords}
 	var nodes []*managedNode
 	for i := range 3 {
 		nodes = append(nodes, &managedNode{fleet: f, port: testenv.FreePort(t)})

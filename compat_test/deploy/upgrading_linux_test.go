@@ -41,7 +41,8 @@ type installation struct {
 	ledgers      []*ledger
 }
 
-// TestUpgradingPage goes from the last release to this build, back, and forward again, under load.
+// TestUpgradingPage goes from the last release to this build, back, and forward again, under load. The
+// servers have no settings for persistence.
 func TestUpgradingPage(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
@@ -70,17 +71,13 @@ func install(t *testing.T, setup setup, binary string) *installation {
 	in := &installation{fleet: newFleet(t), setup: setup}
 	policies := filepath.Join(t.TempDir(), "policies.conf")
 	harness.WriteText(t, policies, fmt.Sprintf("api n 1/36500d window\napi:pro n %d/36500d window\n", ledgerLimit))
-	durable, err := filepath.Abs("../../deploy/durable.conf")
-	if err != nil {
-		t.Fatal(err)
-	}
 	ports := []int{testenv.FreePort(t)}
 	if setup != oneServer {
 		ports = append(ports, testenv.FreePort(t), testenv.FreePort(t))
 	}
 	for i, port := range ports {
 		n := &managedNode{fleet: in.fleet, dir: t.TempDir(), port: port, program: binary}
-		lines := fmt.Sprintf("include %s\n%sbind 127.0.0.1\nport %d\ndir %s\nshards 2\npolicy-file %s\n", durable, passwordLines, port, n.dir, policies)
+		lines := fmt.Sprintf("%sbind 127.0.0.1\nport %d\ndir %s\nshards 2\npolicy-file %s\n", passwordLines, port, n.dir, policies)
 		if setup == threeNodes {
 			lines += fmt.Sprintf("cluster-enabled yes\ncluster-node-timeout 3000\ncluster-nodes %s %s %s\n",
 				testenv.Address(ports[0]), testenv.Address(ports[1]), testenv.Address(ports[2]))
