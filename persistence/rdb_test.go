@@ -472,6 +472,15 @@ func TestReaderRefusesDamage(t *testing.T) {
 	}
 }
 
+func TestZerosAreDamage(t *testing.T) {
+	for entries, isDamage := range map[int]bool{maxEmptyKeys: false, maxEmptyKeys + 1: true} {
+		file := "REDIS0004" + strings.Repeat("\x00", 3*entries) + "\xff"
+		if _, _, err := ReadRDB(strings.NewReader(file), RDBOptions{Databases: 1}, func(int, []byte, int64) {}); errors.Is(err, ErrDamage) != isDamage {
+			t.Errorf("%d empty entries: %v", entries, err)
+		}
+	}
+}
+
 func TestReaderTellsTroubleFromDamage(t *testing.T) {
 	trouble := errors.New("input/output error")
 	source := io.MultiReader(strings.NewReader("REDIS0010\xfe"), iotest.ErrReader(trouble))

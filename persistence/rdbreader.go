@@ -57,7 +57,12 @@ type rdbReader struct {
 	frequency    byte  // the same
 	templates    map[uint64]uint64
 	key          []byte
+	emptyKeys    int
 }
+
+// maxEmptyKeys bounds the entries whose key is empty, of which a database can have one. Zero bytes read as
+// such entries, so a file that a fault has filled with zeros would otherwise fill the memory.
+const maxEmptyKeys = 1 << 16
 
 // ReadRDB reads an RDB file written by Redis up to 8.10 (versions 1 to 15) or Valkey up to 9.1 (version 80), or by a later one
 // that uses only what those know, and calls store for each entry. The key is valid until store returns. ReadRDB returns what it
@@ -361,6 +366,11 @@ func (r *rdbReader) entry(kind byte) error {
 
 // stringEntry stores an entry whose value is a string, or counts why not.
 func (r *rdbReader) stringEntry(key, value []byte, expiryMillis int64, longKey, longValue bool) error {
+	if len(key) == 0 && !longKey {
+		if r.emptyKeys++; r.emptyKeys > maxEmptyKeys {
+			return fmt.Errorf("more than %d entries have no key, as in a file that is filled with zeros", maxEmptyKeys)
+		}
+	}
 	name := key
 	if longKey {
 		name = nil

@@ -55,6 +55,8 @@ func TestRewrittenConfig(t *testing.T) {
 			// Every release adds this flag, which has no effect, to a default user from a conf file.
 			got = append(got, strings.Replace(line, " sanitize-payload", "", 1))
 		}
+		// The files do not set appendonly, so they get today's default.
+		want[slices.Index(want, `appendonly "no"`)] = `appendonly "yes"`
 		containsAll(t, got, want) // later versions have more directives
 	})
 }
