@@ -16,11 +16,10 @@ type history struct {
 	baseNanos     int64 // when the base was written; 0: unknown
 
 	// See undated.go.
-	undated       int64     // calls that came before any #TS:
-	undatedIn     *Loaded   // where to report them
-	undatedNanos  int64     // the time of such calls at this point of the log; 0: not looked up yet
-	isDatedByLoad bool      // that is the time of the load
-	laterFiles    []logFile // those after the one being read
+	undated      int64     // calls that came before any #TS:
+	undatedIn    *Loaded   // where to report them
+	undatedNanos int64     // the time of such calls at this point of the log; 0: not looked up yet
+	laterFiles   []logFile // those after the one being read
 }
 
 func newHistory(options LoadOptions) *history {
@@ -93,9 +92,6 @@ func (l *Loaded) leaveOutCommand(name []byte, strict bool) error {
 func (h *history) end() error {
 	if h.undated > 0 {
 		h.undatedIn.UndatedCalls += h.undated
-		if h.isDatedByLoad { // or each later load would charge them again
-			h.undatedIn.WantBase()
-		}
 		if h.options.Strict {
 			return errStrictCalls
 		}

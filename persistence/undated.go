@@ -10,7 +10,8 @@ import (
 
 // This file dates the calls that a Redis has logged without aof-timestamp-enabled. Each counts as of the latest
 // time at which it can have been made: the next that the log records, or else that of the load, as in Redis.
-// A date that is too late can only make a limit stricter, until it has refilled once.
+// A date that is too late can only make a limit stricter, until it has refilled once. OpenLog goes on in
+// an increment that begins with its time, so a later load does not charge the calls again.
 
 // A logFile is an open file of a log.
 type logFile struct {
@@ -32,7 +33,6 @@ func (r *aofReader) dateCall(name []byte) {
 			next = h.nextTime(later, 0)
 		}
 	}
-	h.isDatedByLoad = next == 0
 	h.undatedNanos = max(h.baseNanos, cmp.Or(next, h.options.NowNanos)) // the clock may have been set back
 }
 
