@@ -116,13 +116,13 @@ func TestRestartKeepsCalls(t *testing.T) {
 		"twice":            {options: withAOF, restart: func(r *restartable) { r.crash(); r.crash() }},
 		"during a rewrite": {options: withAOF, restart: func(r *restartable) { r.do("BGREWRITEAOF"); r.crash() }},
 		"after a rewrite":  {options: withAOF, restart: func(r *restartable) { r.do("BGREWRITEAOF"); r.awaitRewrite(); r.crash() }},
-		"CONFIG SET": {restart: crash, before: func(r *restartable) {
+		"CONFIG SET": {options: "--appendonly no", restart: crash, before: func(r *restartable) {
 			r.do("CONFIG", "SET", "appendonly", "yes")
 			r.awaitRewrite()
 			r.do("CONFIG", "SET", "sync-replicas", 1)
 			r.options = strings.Fields(withAOF)
 		}},
-		"clean with RDB": {restart: clean},
+		"clean with RDB": {options: "--appendonly no", restart: clean},
 		"clean with AOF": {options: "--appendonly yes", restart: clean},
 	} {
 		t.Run(name, func(t *testing.T) {
