@@ -264,6 +264,8 @@ func TestImageNamesTheLineToAdd(t *testing.T) {
 	refuses(userLine, "/my.conf")
 	refuses(userLine, "--aclfile", "/my.conf")
 	s.prepare("chmod 644 data/dump.rdb")
+	refuses(userLine) // since the AOF may be newer
+	s.prepare("rm -r data/appendonlydir")
 	refuses(userLine, "--appendonly", "yes")
 	refuses(userLine, "--cluster-enabled", "yes")
 
@@ -274,7 +276,7 @@ func TestImageNamesTheLineToAdd(t *testing.T) {
 		t.Error("SAVE succeeds")
 	}
 	s.awaitLog(userLine, 2)
-	s.client("").ConfigSet(t.Context(), "save", "")
+	s.client("").Do(t.Context(), "CONFIG", "SET", "appendonly", "no", "save", "")
 	s.stop()
 
 	// Under sh -c, Redis's image runs the server as root.

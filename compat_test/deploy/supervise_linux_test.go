@@ -33,7 +33,7 @@ func TestSystemd(t *testing.T) {
 		}
 	}
 	dir := t.TempDir()
-	p := harness.StartWithEnv(t, "NOTIFY_SOCKET="+path, "--supervised", "auto", "--dir", dir, "--save", "3600 1")
+	p := harness.StartWithEnv(t, "NOTIFY_SOCKET="+path, "--supervised", "auto", "--dir", dir, "--appendonly", "no")
 	expect("at the start", "STATUS=Ready to accept connections\nREADY=1\n")
 	for range 2 {
 		if err := p.Command.Process.Signal(syscall.SIGHUP); err != nil {

@@ -85,7 +85,7 @@ func TestSignalThatCannotSave(t *testing.T) {
 	if err := os.Mkdir(inTheWay, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	p := harness.Start(t, "--dir", dir, "--save", "3600 1", "--stop-writes-on-bgsave-error", "no")
+	p := harness.Start(t, "--dir", dir, "--appendonly", "no", "--stop-writes-on-bgsave-error", "no")
 	client := harness.GoRedis(t, p, nil)
 	harness.Throttle(t, client, "k", 15, 30, 3600)
 	if err := p.Command.Process.Signal(syscall.SIGTERM); err != nil {
@@ -114,7 +114,7 @@ func TestSecondInterruptEnds(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "temp-dump.rdb"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	p := harness.Start(t, "--dir", dir, "--save", "3600 1")
+	p := harness.Start(t, "--dir", dir, "--appendonly", "no")
 	for range 2 {
 		if err := p.Command.Process.Signal(syscall.SIGINT); err != nil {
 			t.Fatal(err)

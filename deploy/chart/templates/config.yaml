@@ -1,6 +1,6 @@
 {{- define "cellserver.conf" -}}
 {{- $name := include "cellserver.name" . -}}
-# Unlike the default, this keeps the AOF on under save "" too.
+{{- /* Unlike the default, durable.conf keeps the AOF on under save "" too. */ -}}
 include /etc/durable.conf
 dir /data
 bind * -::*
