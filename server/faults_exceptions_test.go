@@ -35,9 +35,8 @@ func TestLedgersExceptions(t *testing.T) {
 
 // isNeeded takes a new cluster through faults, under all of the ledger's checks.
 func isNeeded(t *testing.T, exception string, inject func(*faultRun)) (needed bool) {
-	savesEveryCall := func(c *Config) { c.AOFSlackPercent = 0 }
 	inFakeTime(t, func(t *testing.T) {
-		r := startFaultRun(newTestCluster(t, 3, savesEveryCall), encode(budgetCall...))
+		r := startFaultRun(newTestCluster(t, 3, nil), encode(budgetCall...))
 		time.Sleep(10 * time.Second)
 		inject(r)
 		r.finish()

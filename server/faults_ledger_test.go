@@ -188,10 +188,7 @@ func (l *faultLedger) record(a ledgerAnswer) {
 	own := l.copies[a.node]
 	own.server, own.usage, own.isSpoiled, own.lostReplies = a.by, a.usage, false, 0
 	if a.by.store.AOF().Trouble() == nil {
-		own.saved = a.usage
-		if c := a.by.config(); c.AOFSlackPercent > 0 && c.SyncReplicas == 0 {
-			own.saved -= budgetSlack
-		}
+		own.saved = a.usage - slackOf(a.by)
 	}
 	for _, c := range l.copies {
 		if c != own && (!c.isFollowing || c.faults > 0 || c.cutUntil.After(a.at)) {
@@ -239,8 +236,16 @@ func (l *faultLedger) observeReplica(n *testNode) {
 			c.lostReplies = 0 // this master's answers have shown whether they count
 		}
 		if aof := s.store.AOF(); aof.Trouble() == nil && aof.Stats().QueuedBytes == 0 && n.trouble.Load() == diskWorks {
-			c.saved = max(c.saved, c.usage-budgetSlack) // it may have skipped calls as a master
+			c.saved = max(c.saved, c.usage-slackOf(s)) // it may have skipped calls as a master
 		}
 		return
 	}
+}
+
+// slackOf returns how much of the budget's usage a server's AOF may lack.
+func slackOf(s *Server) int {
+	if s.config().AOFSlackPercent > 0 {
+		return budgetSlack
+	}
+	return 0
 }

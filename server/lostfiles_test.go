@@ -71,7 +71,7 @@ func TestMasterLosesItsFiles(t *testing.T) {
 		"without an AOF":    {withSnapshots, (*testCluster).stopInOrder},
 		"with loose leases": {func(c *Config) { c.ClusterLease, c.ShutdownOnSIGTERM = "loose", "default" }, (*testCluster).stopInOrder},
 		"its crash loses nothing": {
-			func(c *Config) { c.AppendFsync, c.AOFMinTTLSeconds, c.AOFSlackPercent = "always", 0, 0 },
+			func(c *Config) { c.AppendFsync = "always" },
 			func(c *testCluster) { c.nodes[0].kill() },
 		},
 	} {

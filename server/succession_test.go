@@ -126,15 +126,15 @@ func TestMasterRestartsUnderFsyncAlways(t *testing.T) {
 	parallel(t)
 	testenv.DefaultCases(t, "its files are complete")
 	const spend = "CL.THROTTLE budget WINDOW 50000000 MONTH 30000"
-	always := func(c *Config) { c.AppendFsync, c.AOFMinTTLSeconds, c.AOFSlackPercent = "always", 0, 0 }
+	always := func(c *Config) { c.AppendFsync = "always" }
 	for name, before := range map[string]func(c *testCluster){
 		"its files are complete": func(c *testCluster) { c.nodes[0].dial().run(spend) },
-		"it skips calls": func(c *testCluster) {
-			c.nodes[0].config.AOFSlackPercent = 0.1
-			dialogue{{"CONFIG SET aof-slack-percent 0.1", "OK"}, {spend, "[0 *"}}.run(c.t, c.nodes[0].dial())
+		"it syncs only each second": func(c *testCluster) {
+			c.nodes[0].config.AppendFsync = "everysec"
+			dialogue{{"CONFIG SET appendfsync everysec", "OK"}, {spend, "[0 *"}}.run(c.t, c.nodes[0].dial())
 		},
 		"only its last process did": func(c *testCluster) {
-			dialogue{{"CONFIG SET aof-slack-percent 0.1", "OK"}, {spend, "[0 *"}}.run(c.t, c.nodes[0].dial())
+			dialogue{{"CONFIG SET appendfsync everysec", "OK"}, {spend, "[0 *"}}.run(c.t, c.nodes[0].dial())
 		},
 		"it was promoted with a full disk": func(c *testCluster) {
 			c.nodes[1].dial().expect("CLUSTER FAILOVER", "OK")
@@ -162,7 +162,7 @@ func TestMasterRestartsUnderFsyncAlways(t *testing.T) {
 func TestSafeStopWhileNodeIsDown(t *testing.T) {
 	parallel(t)
 	testenv.DefaultCases(t, "the master of 3")
-	onTestCluster(t, "names fail", 3, nil, func(t *testing.T, c *testCluster) {
+	onTestCluster(t, "names fail", 3, func(c *Config) { readLines(t, c, "shutdown-on-sigterm safe") }, func(t *testing.T, c *testCluster) {
 		c.nodes[1].kill()
 		c.nodes[2].terminate()
 		time.Sleep(time.Second)

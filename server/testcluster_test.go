@@ -82,7 +82,7 @@ func newTestCluster(t *testing.T, size int, configure func(*Config)) *testCluste
 		n.config = DefaultConfig()
 		f := &n.config
 		f.Bind, f.Dir, f.LogFile, f.Shards = []string{n.ip}, t.TempDir(), "log", 2
-		f.AppendOnly, f.Save, f.AOFMinTTLSeconds, f.AOFSlackPercent = true, nil, 5, 0.1
+		f.TurnOnDefaultAOF()
 		f.ClusterEnabled, f.ClusterNodeTimeoutMillis, f.ClusterRequireFullCoverage = true, 3000, false
 		f.ClusterNodes, f.ClusterAnnounceHostname = strings.Join(list, " "), n.name
 		f.ProtectedMode, f.StandalonePort = false, 6380
