@@ -23,7 +23,7 @@ func TestDatabasesOutlastFaults(t *testing.T) {
 	testenv.DefaultCases(t, "AOF")
 	for name, configure := range map[string]func(*Config){
 		"AOF":       nil,
-		"snapshots": func(c *Config) { c.AppendOnly, c.Save = false, DefaultConfig().Save },
+		"snapshots": func(c *Config) { setAOF(c, false); c.Save = DefaultConfig().Save },
 	} {
 		onTestCluster(t, name, 3, configure, func(t *testing.T, c *testCluster) {
 			calls := 0

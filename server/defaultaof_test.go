@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/cellserver/cellserver/internal/vfs"
 )
@@ -82,6 +83,25 @@ func TestDefaultAOFOnFailingDisk(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestSlowDiskCausesNoLoadingError: a client that comes as soon as the port is open waits for the first AOF.
+func TestSlowDiskCausesNoLoadingError(t *testing.T) {
+	parallel(t)
+	inFakeTime(t, func(t *testing.T) {
+		s := newServer(t, nil)
+		s.store.Disk = slowSyncDisk{}
+		c := dial(t, s)
+		serve(t, s)
+		c.expect("PING", "PONG")
+	})
+}
+
+type slowSyncDisk struct{ vfs.OS }
+
+func (d slowSyncDisk) SyncDir(dir string) error {
+	time.Sleep(2 * loadPatience)
+	return d.OS.SyncDir(dir)
 }
 
 func TestAOFFollowsDir(t *testing.T) {

@@ -18,7 +18,8 @@ func TestFilesOfMoreDatabases(t *testing.T) {
 	parallel(t)
 	for _, appendOnly := range []bool{false, true} {
 		s := startServer(t, func(c *Config) {
-			c.AppendOnly, c.Save = appendOnly, []config.SavePoint{{Seconds: 3600, Changes: 1}}
+			setAOF(c, appendOnly)
+			c.Save = []config.SavePoint{{Seconds: 3600, Changes: 1}}
 		})
 		c := dial(t, s)
 		dialogue{{"SELECT 8", "OK"}, {"CL.THROTTLE k 15 1 3600", "[0 16 15 -1 3600]"}}.run(t, c)

@@ -13,7 +13,7 @@ import (
 
 // withSavePoint makes a server that has only snapshots.
 func withSavePoint(c *Config) {
-	withoutAOF(nil)(c)
+	setAOF(c, false)
 	c.Save = []config.SavePoint{{Seconds: 3600, Changes: 1}}
 }
 

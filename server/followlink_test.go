@@ -191,8 +191,8 @@ func TestReplicaRestarts(t *testing.T) {
 	for _, appendOnly := range []bool{false, true} {
 		dir := t.TempDir()
 		configure := func(c *Config) {
-			withoutAOF(nil)(c)
-			c.Dir, c.AppendOnly, c.ReplicaOf = dir, appendOnly, strings.Replace(redis.Address, ":", " ", 1)
+			setAOF(c, appendOnly)
+			c.Dir, c.ReplicaOf = dir, strings.Replace(redis.Address, ":", " ", 1)
 		}
 		stop := keepChanging(t, redis.Address)
 		t.Run("", func(t *testing.T) {

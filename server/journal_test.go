@@ -26,9 +26,14 @@ func withoutAOF(configure func(*Config)) func(*Config) {
 		if configure != nil {
 			configure(c)
 		}
-		if err := c.Load([]string{"--appendonly", "no"}, nil); err != nil {
-			panic(err)
-		}
+		setAOF(c, false)
+	}
+}
+
+// setAOF sets appendonly as a user would. A false AppendOnly alone means the default.
+func setAOF(c *Config, on bool) {
+	if err := c.Load([]string{"--appendonly", map[bool]string{true: "yes", false: "no"}[on]}, nil); err != nil {
+		panic(err)
 	}
 }
 

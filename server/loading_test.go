@@ -34,7 +34,7 @@ func whileLoading(t *testing.T, configure func(*Config), test func(s *Server, ga
 	for _, appendOnly := range []bool{false, true} {
 		s := startServer(t, func(c *Config) {
 			configure(c)
-			c.AppendOnly = appendOnly
+			setAOF(c, appendOnly)
 			c.Save = []config.SavePoint{{Seconds: 3600, Changes: 1}}
 		})
 		dial(t, s).run("CL.THROTTLE kept 15 1 3600")
@@ -202,7 +202,8 @@ func TestWhatIsLeftOutIsKept(t *testing.T) {
 		}
 		limitsOnly := c.named != "long" // which is left out in any case
 		configure := func(c *Config) {
-			c.Dir, c.AppendOnly, c.LogFile, c.LimitsOnly = dir, isLog, filepath.Join(dir, "log"), limitsOnly
+			setAOF(c, isLog)
+			c.Dir, c.LogFile, c.LimitsOnly = dir, filepath.Join(dir, "log"), limitsOnly
 		}
 		strict := DefaultConfig()
 		configure(&strict)
@@ -316,7 +317,8 @@ func TestFilesAheadOfTheMachine(t *testing.T) {
 		}
 		start := func(accept bool) (*Server, *client) {
 			s := startRealTimeServer(t, func(c *Config) {
-				c.Dir, c.AppendOnly, c.AcceptMachineClock, c.LogFile = dir, isLog, accept, filepath.Join(dir, "log")
+				setAOF(c, isLog)
+				c.Dir, c.AcceptMachineClock, c.LogFile = dir, accept, filepath.Join(dir, "log")
 				c.Save = []config.SavePoint{{Seconds: 3600, Changes: 1}}
 			})
 			client := dial(t, s)

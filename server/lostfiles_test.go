@@ -15,7 +15,8 @@ func stopsAtOnce(c *Config) { c.ShutdownOnSIGTERM = "default" }
 
 func withSnapshots(c *Config) {
 	stopsAtOnce(c)
-	c.AppendOnly, c.Save = false, []config.SavePoint{{Seconds: 3600, Changes: 1}}
+	setAOF(c, false)
+	c.Save = []config.SavePoint{{Seconds: 3600, Changes: 1}}
 }
 
 // makeCalls makes the calls with these numbers, and gives the replicas time to write them.

@@ -136,7 +136,7 @@ func TestFilesThatDoNotFit(t *testing.T) {
 	}
 	for _, appendOnly := range []bool{true, false}[:testenv.Sizes(1, 2, 2)] {
 		dir := t.TempDir()
-		configure := func(c *Config) { c.Dir, c.AppendOnly, c.Shards = dir, appendOnly, 1 }
+		configure := func(c *Config) { setAOF(c, appendOnly); c.Dir, c.Shards = dir, 1 }
 		stop := func(s *Server) {
 			if err := s.Shutdown(t.Context()); err != nil {
 				t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/lifecycle"
@@ -18,7 +19,14 @@ import (
 // bringUp loads the data on disk, hands it to the loops and starts the background work on it. If the server ends meanwhile,
 // that is not an error.
 func (s *Server) bringUp() error {
-	impatient := time.AfterFunc(loadPatience, s.startAccepting)
+	accept := sync.OnceFunc(s.startAccepting)
+	impatient := time.AfterFunc(loadPatience, func() {
+		// After the files are read, only a few syncs of the AOF are left. A busy disk must not make an
+		// empty server answer LOADING.
+		if !s.store.HasReadFiles() {
+			accept()
+		}
+	})
 	defer impatient.Stop()
 	seal := s.loadSeal()
 	data, aof, err := s.store.Load()
@@ -37,9 +45,7 @@ func (s *Server) bringUp() error {
 		s.log.Warning("This node's files lack changes that it had saved. If another node has more, this one will copy from it")
 	}
 	s.store.SetLoading(false)
-	if impatient.Stop() {
-		s.startAccepting()
-	}
+	accept()
 	s.tellReady()
 	s.keepers.Go(s.tendShards)
 	s.keepers.Go(func() { process.WatchQuota(s.log, len(s.loops), s.standBy) })

@@ -22,7 +22,7 @@ func BenchmarkStartWithScripts(b *testing.B) {
 		for _, count := range []int{0, 2000} {
 			b.Run(fmt.Sprintf("%s/scripts=%d", from, count), func(b *testing.B) {
 				dir := b.TempDir()
-				configure := func(c *Config) { c.Dir, c.AppendOnly = dir, from == "AOF" }
+				configure := func(c *Config) { setAOF(c, from == "AOF"); c.Dir = dir }
 				first := startRealTimeServer(b, configure)
 				c := dial(b, first)
 				for i := range count {

@@ -86,7 +86,7 @@ func TestScriptsOutliveMigration(t *testing.T) {
 		for _, appendOnly := range []bool{false, true} {
 			testenv.Run(t, fmt.Sprint(name, "/AOF=", appendOnly), func(t *testing.T) {
 				parallel(t)
-				s, chained := startServer(t, func(c *Config) { c.AppendOnly = appendOnly }), startServer(t, nil)
+				s, chained := startServer(t, func(c *Config) { setAOF(c, appendOnly) }), startServer(t, nil)
 				redis, c := copyFromRedis6(t, s, texts[0], texts[1]), dial(t, s)
 				follows(t, chained, address(s))
 				if appendOnly {

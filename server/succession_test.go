@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
-	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -66,7 +65,7 @@ func TestTwoOfThreeStartAfterFullStop(t *testing.T) {
 	for name, configure := range map[string]func(*Config){
 		"safe":    nil,
 		"default": func(c *Config) { c.ShutdownOnSIGTERM = "default" },
-		"no AOF":  func(c *Config) { c.AppendOnly, c.Save = false, []config.SavePoint{{Seconds: 3600, Changes: 1}} },
+		"no AOF":  withSavePoint,
 	} {
 		onTestCluster(t, name, 3, configure, func(t *testing.T, c *testCluster) {
 			for round := range testenv.Sizes(2, 9, 9) {

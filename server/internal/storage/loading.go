@@ -118,6 +118,7 @@ func (l *load) run() (*persistence.Log, error) {
 		s.Stream.Restart(replication.History{ID: identity.NewID(), Offset: found.Stream.Offset})
 		s.WatchRollback(found.Stream.Offset)
 	}
+	l.store.loading.isRead.Store(true)
 	if !l.config.AppendOnly {
 		return nil, nil
 	}
@@ -261,6 +262,7 @@ const clockStep = time.Second
 // loading says how far the server has got with loading its data.
 type loading struct {
 	active      atomic.Bool
+	isRead      atomic.Bool
 	began       time.Time
 	done, total atomic.Int64 // bytes of the files
 }

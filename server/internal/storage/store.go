@@ -99,5 +99,8 @@ func (s *Store) BeginLoading() { s.loading.began = time.Now() }
 // IsLoading reports whether the shards do not have their data yet.
 func (s *Store) IsLoading() bool { return s.loading.active.Load() }
 
+// HasReadFiles reports whether Load has all keys, although it may still be opening the AOF.
+func (s *Store) HasReadFiles() bool { return s.loading.isRead.Load() }
+
 // SetLoading sets what IsLoading reports.
 func (s *Store) SetLoading(active bool) { s.loading.active.Store(active) }
