@@ -35,6 +35,7 @@ type holdout struct {
 func (h holdout) remedy() string {
 	return fmt.Sprintf("To keep those keys, restart the master with its old dir. Or send the replica REPLICAOF NO ONE, "+
 		"send the master REPLICAOF %s, and point your applications at the new master. "+
+		"Then save the new roles of both, with CONFIG REWRITE or in their --replicaof. "+
 		"To give the keys up, send the replica REPLICAOF %s.", h.replica, h.master)
 }
 

@@ -22,6 +22,7 @@ func TestFewFiles(t *testing.T) {
 			port := testenv.FreePort(t)
 			limited := testenv.Command("sh", "-c", fmt.Sprintf("ulimit -n 64; exec %s --bind 127.0.0.1 --port %d --shards %d",
 				harness.Binary(t, false), port, shards))
+			limited.Dir = t.TempDir()
 			if err := limited.Start(); err != nil {
 				t.Fatal(err)
 			}

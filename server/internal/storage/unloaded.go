@@ -29,13 +29,12 @@ func (l *load) passOverAOF() {
 			"docs/operate/persistence.md#a-file-that-was-not-loaded shows how to get that", aofFolder(c), c.DBFilename)
 	case l.order == filesAgree || l.order == snapshotAhead:
 		s.includedAOF.Store(aofFolder(c))
+	case !c.Given("appendonly"): // the AOF may be that of a running server
+		s.Log.Warning(`WARNING: %s has an AOF, which was not loaded, because save is "" and appendonly is not set. `+
+			"If it has this server's data, restart with appendonly yes now", aofFolder(c))
 	default:
-		why := "appendonly is no"
-		if !c.Given("appendonly") {
-			why = `save is "" and appendonly is not set`
-		}
-		s.Log.Warning("WARNING: %s has an AOF, which was not loaded, because %s. It may have data that this server lacks. "+
-			"To use it, restart with appendonly yes now. If nobody needs it, remove that folder", aofFolder(c), why)
+		s.Log.Warning("WARNING: %s has an AOF, which was not loaded, because appendonly is no. It may have data that this server lacks. "+
+			"To use it, restart with appendonly yes now. If nobody needs it, remove that folder", aofFolder(c))
 	}
 }
 

@@ -74,9 +74,12 @@ func checkDisk(n *node) *problem {
 	if n.failingFile() == "" {
 		return nil
 	}
-	return &problem{Kind: "disk", Text: withCause("cannot write its "+n.failingFile(), n.info["aof_error"]),
-		Remedy: "Make room on its disk or repair it, and it recovers within a minute. Do not kill the server, because its files lack changes.",
-		Page:   "docs/operate/persistence.md#recovering-from-a-full-disk"}
+	remedy := "Make room on its disk, or let it write to its dir, and it recovers within a minute."
+	if hasGoodAOF := n.info["aof_enabled"] == "1" && n.info["aof_last_write_status"] == "ok"; !hasGoodAOF {
+		remedy += " Do not kill the server, because it cannot save its changes."
+	}
+	return &problem{Kind: "disk", Text: withCause("cannot write its "+n.failingFile(), n.info["aof_error"]), Remedy: remedy,
+		Page: "docs/operate/persistence.md#recovering-from-a-full-disk"}
 }
 
 func withCause(text, cause string) string {
