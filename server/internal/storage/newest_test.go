@@ -159,6 +159,29 @@ func TestUnreadableFileIsReported(t *testing.T) {
 	})
 }
 
+// An AOF that could not be opened keeps its files through a recovery that is interrupted.
+func TestFailingAOFOverwritesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewDisk(1)
+		play(t, disk, "unset a")
+		disk.FailWith(func(op vfs.Operation) error {
+			if op.Kind == vfs.OpSyncDir {
+				return errDisk
+			}
+			return nil
+		})
+		f := newFixture(t, disk, "save 3600 1")
+		f.Config().TurnOnDefaultAOF()
+		f.load()
+		f.wantLogged("the AOF cannot be written", 1)
+		disk.FailWith(nil)
+		rewrite, err := f.AOF().Rewrite(f.logHeader())
+		f.must(err)
+		rewrite.Abort(errDisk)
+		play(t, disk, "unset").wantLetters("a")
+	})
+}
+
 // A start reads only the end of an increment to find its time.
 func TestLongAOFIsNewerThanSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
