@@ -40,6 +40,7 @@ func TestConsoleShowsTheRisk(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	s := startServer(t, withConsolePolicies(t))
+	dial(t, s).expect("CONFIG SET appendonly no", "OK")
 	p := openConsole(t, s)
 	eventually(t, "the server's own checks find the risk", func() bool {
 		return strings.Contains(get200(t, s, "/metrics"), "\ncellserver_budgets_at_risk 1\n")
