@@ -91,6 +91,13 @@ func (f *fleet) awaitVoters(count int) {
 	harness.WaitFor(f.t, line, func() bool {
 		return slices.ContainsFunc(f.nodes, func(n *managedNode) bool { return n.HasLogged(line) })
 	})
+	// That line needs only a majority. A node answers a later change once it has all earlier ones.
+	for _, n := range f.nodes {
+		harness.WaitFor(f.t, "every node knows the voters", func() bool {
+			_, err := n.try("CLUSTER", "BUMPEPOCH")
+			return err == nil
+		})
+	}
 }
 
 func (f *fleet) join(addresses []string, replicas int) {
