@@ -7,6 +7,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/cellserver/cellserver/internal/realredis"
+
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 )
 
@@ -22,7 +24,7 @@ func TestLogAfterCopytruncate(t *testing.T) {
 		t.Fatal(err)
 	}
 	if data, err := file.Seek(0, unix.SEEK_DATA); data == 0 || err != nil {
-		t.Skip("this file system shows no holes")
+		realredis.Missing(t, "this file system shows no holes")
 	}
 	var out strings.Builder
 	call, err := Command.Parse([]string{"--rule=1/1m", path}, cli.Streams{Out: &out, Err: &out})
