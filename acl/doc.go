@@ -39,17 +39,4 @@
 // check loads it and takes no lock, and a change is a new profile which every connection of the user obeys from its next
 // command. A connection holds its *User. A deleted user's connections can do nothing from then on; the caller closes them,
 // and checks after each change whether the user's connections may keep their subscriptions.
-//
-// # Files
-//
-//	category.go denial.go password.go   what rules name, and why a command is denied
-//	catalogue.go log.go                 the commands that exist; the denials
-//	selector.go                         one set of permissions
-//	user.go                             a user's profile: passwords and selectors
-//	rules.go                            what each rule does to a profile
-//	later.go                            rules of later versions
-//	store.go                            all users
-//	check.go describe.go                may a user run this; what a user may do, as rules
-//	file.go                             ACL files
-//	editors.go                          their lines and words as editors save them; errors without passwords
 package acl

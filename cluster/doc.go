@@ -23,17 +23,4 @@
 // copies of all keys, while the source answers nobody about them, and then becomes the owner by one entry. Until then the source has lost
 // nothing: if anything goes wrong, it just goes on. An entry that comes late, from an attempt that was given up, has no effect, for it names the
 // entry with which its attempt began.
-//
-// # Files
-//
-//	ranges.go topology.go      the map
-//	change.go                  an entry of the log
-//	members.go slots.go jobs.go
-//	                           what it does to nodes, slots and jobs
-//	apply.go recover.go        from one map to the next
-//	voters.go lease.go successor.go
-//	                           who votes on changes; who may decide, and who takes over
-//	restart.go clock.go        whether a restarted master keeps its slots; the cluster's time
-//	view.go judge.go           what a node decides
-//	describe.go news.go        what CLUSTER and the log show
 package cluster

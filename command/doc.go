@@ -24,13 +24,4 @@
 //
 // The arguments of a command are written in the notation of Redis's usage lines, which arguments.go explains. COMMAND DOCS
 // returns them in structured form, and HELP prints them.
-//
-// # Files
-//
-//	arguments.go                                  the notation of a command's arguments
-//	flags.go keys.go command.go                   what a row says
-//	rows_keys.go rows_keyspace.go rows_scripting.go rows_connection.go rows_pubsub.go rows_measuring.go rows_server.go
-//	rows_cluster.go
-//	                                              the rows
-//	table.go                                      all of them, found by name
 package command

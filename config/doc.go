@@ -32,23 +32,4 @@
 // The command line is the same language: --name begins a line, and what follows to the next -- are its words. Name and words may be
 // one argument: "--save 60 1". A first word without - names a file, which is read first; - as the first or last word stands for
 // standard input, which is read between the two.
-//
-// # Files
-//
-//	source.go                      where a line of the configuration is
-//	config.go                      the values
-//	durable.go                     the default AOF, and the defaults that come with it
-//	values.go                      a field of them as text, and back
-//	kinds.go lists.go              what words a directive takes
-//	directive.go                   a row of the table
-//	inert.go missing.go later.go   the rows without effect
-//	table.go                       the others, and all together
-//	lookup.go                      finding directives; CONFIG GET, --help
-//	secrets.go                     what of a line may be shown
-//	validate.go                    do the values fit together
-//	reader.go                      lines
-//	editors.go                     line ends, and errors whose cause cannot be seen
-//	arguments.go                   the command line
-//	load.go                        the start: all lines, and what the log says about them
-//	set.go rewrite.go              CONFIG SET and REWRITE
 package config

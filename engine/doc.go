@@ -60,15 +60,4 @@
 //  2. The open tickets of the policy that has most of them.
 //  3. Among those, or among settled ones, the tickets of an organisation or caller that has most of them.
 //  4. Among those, the oldest open tickets, or the settled tickets that expire soonest.
-//
-// # Files
-//
-//	engine.go effects.go watch.go top.go  the shard; what is told of it; watched keys; keys in the lead
-//	skip.go recentskips.go                what one sink is not told
-//	decide.go limits.go state.go          one limit; several at once; limits whose state is a string
-//	strings.go value.go                   the second table; both tables as one
-//	sweep.go memory.go walk.go            reclaiming dead keys; evicting live ones; going through all
-//	level.go classify.go                  what a key has spent; to which group it belongs
-//	census.go evict.go                    what the groups take; evicting by that
-//	index.go tickets.go evicttickets.go   finding the counters of a caller, and its tickets; evicting tickets
 package engine

@@ -90,23 +90,4 @@
 //   - Storing the hash: 8 bytes a key to save 5 ns for each entry of a rebuild.
 //   - Ending a lookup at an empty slot, as Swiss tables do: where keys come and go no group keeps one, and every second
 //     lookup of a new key missed the cache once more.
-//
-// # Files
-//
-//	hash.go                      what the bits of a hash are for
-//	pool.go group.go arena.go    blocks, of slots and of records
-//	segment.go                   a small hash table
-//	table.go check.go            all of them: what a table has, and what is always true of it
-//	place.go remove.go memory.go where an operation begins; taking entries out; giving memory back
-//	rebuild.go directory.go      moving a segment's entries; splitting it, and joining two
-//	operations.go reserve.go     Find, Insert, Delete; making room for the keys of a load
-//	sweep.go scan.go random.go   going through all entries, or picking one
-//	pack.go evict.go             making room where memory is short
-//	candidates.go                sampling entries, and evicting those that the caller chooses
-//	use.go spared.go             which entries to evict last, and which not at all
-//	preload.go                   fetching the memory of many lookups at once
-//	strings.go data.go           the table with data; its records
-//	endings.go                   which keys a table with data cannot have
-//	tickets.go locate.go         counting and evicting tickets; finding the entries that an index names
-//	scanboth.go                  going through both kinds of table at once
 package keyspace

@@ -48,17 +48,4 @@
 //
 // The package writes no log and reads no configuration. It uses the clock only for those pauses and for the time limits on
 // handshakes and on the last output to a client.
-//
-// # Files
-//
-//	netio.go                       the interface for loops: transports, pollers, front ends
-//	stream.go socket_linux.go      the two transports
-//	tls_linux.go                   TLS on a socket that a loop polls
-//	carrier.go                     the input and the memory of a TLS connection
-//	release.go                     connections that leave their loop
-//	accept.go accept_linux.go      accepting by goroutines, and by a loop
-//	goroutines.go epoll_linux.go   the two front ends
-//	handshake.go                   TLS handshakes
-//	backlog_unix.go backlog_other.go   how many connections may wait to be accepted
-//	listen.go                      listening on ports and paths
 package netio

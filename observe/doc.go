@@ -40,10 +40,4 @@
 //   - Stopping all loops to read plain counters. That costs nothing until a client asks. Then every client waits for the slowest loop, and
 //     monitoring asks every few seconds.
 //   - Copying all counters in each pass. A histogram alone takes 24 KB, and there is one for each command.
-//
-// # Files
-//
-//	clients.go counters.go histogram.go latency.go memory.go slowlog.go   what is observed
-//	rates.go                                                              counters over time
-//	record.go                                                             all that a loop counts
 package observe

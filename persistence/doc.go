@@ -61,32 +61,4 @@
 // [Log.Persist] tells under every policy whether a start would find the changes so far.
 //
 // internal/vfs has the simulated disk on which this is tested.
-//
-// # Files
-//
-//	damage.go sink.go limiterkey.go clock.go   what a load finds: entries, and why something is not one
-//	lzf.go crc64.go rdbencode.go rdbinput.go   the elements of an RDB file
-//	level.go                                   how much of its limit a key has spent
-//	rdbwriter.go snapshot.go                   writing one
-//	found.go rdbvalue.go rdbreader.go          reading one
-//	payload.go                                 the payloads of DUMP and RESTORE
-//	applier.go waitingstrings.go shadow.go     what is known between two commands
-//	applycommands.go applymove.go              what each command does
-//	applystrings.go unapplied.go               those that only a Redis sends; those that cost a string
-//	apply.go                                   commands in their order, and transactions
-//	batch.go commands.go logqueue.go aofencode.go   effects on their way into a log
-//	batchstrings.go                            the values in a batch
-//	manifest.go logplace.go                    which files a log has, and where
-//	loaded.go loghistory.go                    what is known of the files read so far
-//	aofreader.go aofpreload.go                 one file of a log; looking ahead for its keys
-//	aofusual.go                                its usual record, read faster
-//	load.go check.go                           all of them, at the start and for cellserver check
-//	stamp.go unloaded.go                       how recent files are; keeping those that were not loaded
-//	logdisk.go                                 the files of a log in use
-//	logwatch.go newbase.go                     other programs may change them; a new base takes their place
-//	log.go                                     what a server has of them
-//	writethrough.go logoffset.go               writing before replies; the replication offset
-//	logrevision.go                             which changes the files of a cluster's node have
-//	logpersist.go                              whether a start would find a change
-//	openlog.go rewrite.go shardlog.go          how it gets it, renews it, and writes to it
 package persistence

@@ -33,11 +33,4 @@
 //
 // A [Link] is a replica's end of the connection to its master. It introduces the replica, asks for the stream, reads the copy of the
 // keys in either of its two forms, and cuts the stream into commands, together with their exact bytes.
-//
-// # Files
-//
-//	backlog.go stream.go reader.go feed.go        the stream, at a master and at a replica
-//	revision.go                                   which changes a cluster's node has
-//	claim.go                                      what a replica outside a cluster has to lose
-//	link.go handshake.go payload.go incoming.go   a replica's connection to its master
 package replication

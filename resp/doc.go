@@ -59,13 +59,4 @@
 // The encoders that both versions share are github.com/tidwall/redcon's. Its
 // readers are not used: they rescan, have no limits, and its inline parser
 // knows neither \xHH nor tabs.
-//
-// # Files
-//
-//	protocolerror.go integer.go splitargs.go   what a command is made of, and what is not a command
-//	limits.go                                  how long it may be
-//	parser.go                                  any command
-//	shortcall.go shortlimit.go                 the usual calls: their heads and their arguments
-//	deprecated.go                              earlier functions for those
-//	writer.go throttle.go errors.go            replies
 package resp

@@ -53,28 +53,6 @@
 //
 // A loaded script takes the length of its text plus 300 bytes. Its compiled code is cached separately.
 //
-// # Files
-//
-//	limits.go literals.go number.go program.go   what a script is, and how long it may be
-//	compile.go fold.go cache.go                  its syntax tree, and the cache of its code
-//	pin.go hook.go                               the scripts that a server stores
-//	emit.go scope.go expressions.go conditions.go assignment.go statements.go
-//	                                             the code generator
-//	guard.go                                     what it may still take
-//	args.go errors.go                            Lua's arguments and errors
-//	reuse.go sandbox.go random.go jsonoptions.go the state that a run finds
-//	runtime.go                                   what all functions of the libraries have at hand
-//	buffer.go longtable.go                       strings and long lists
-//	protect.go yield.go coroutinelib.go          threads within a script
-//	operators.go baselib.go loadlib.go           Lua's functions without a library
-//	mathlib.go tablesort.go tablelib.go pattern.go matching.go format.go stringlib.go
-//	                                             its libraries
-//	bitlib.go structlib.go jsonencode.go jsondecode.go jsonlib.go msgpack.go msgunpack.go
-//	                                             those that Redis adds
-//	reply.go redislib.go                         redis.call and its relatives
-//	libraries.go                                 all of them in a new state
-//	result.go run.go                             a run, and its result as a reply
-//
 // # Small differences from Redis
 //
 // The version constants say 7.0.15. Valkey's own constants are only in the table server, and the

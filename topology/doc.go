@@ -36,24 +36,4 @@
 // The cluster still promotes such a replica if its master fails or restarts, and no other replica has
 // copied as much. Calls then get MISCONF. Wait until the old master is back and has synced as a
 // replica, and then send CLUSTER FAILOVER to it.
-//
-// # Files
-//
-//	record.go store.go machine.go    the file; the Raft directory; the log's state
-//	saved.go                         what the data files are known to have had
-//	reserve.go                       room for the log on a full disk
-//	stream.go transport.go commit.go raft's connections and calls
-//	grumble.go steady.go             what raft logs, and its votes
-//	group.go reign.go leader.go      a node's part in the log, and what its leader does
-//	bus.go cargo.go connections.go   what nodes say to each other
-//	handshake.go dial.go addressbook.go discover.go
-//	                                 finding a node, and checking which one was reached
-//	digests.go versions.go           comparing the nodes' configuration and releases
-//	member.go                        what a node knows
-//	publish.go change.go give.go progress.go jobs.go lease.go handover.go meet.go leave.go
-//	                                 changes; slots move; the right to decide; coming together and parting
-//	briefing.go                      what leaders have told of the master, and of outages
-//	stall.go writes.go               a server that makes no progress
-//	recover.go generation.go         going on after a majority is lost
-//	serve.go open.go announce.go     answering others; the beginning and the end
 package topology

@@ -177,18 +177,4 @@
 // service and of its store, which share a core. Its peer is the binary that CELLSERVER_RATELIMIT names, with
 // statistics off; without that variable the peer is left out. A turn in which cellgate makes 1% or more of
 // the decisions without its store is too cheap, so measure again on a quieter machine.
-//
-// # Files
-//
-//	main.go plan.go setting.go      a run, its flags, and the head of its report
-//	process.go process_*.go         starting and pinning a process; its CPU time and memory
-//	contender.go tls.go server.go   a server's setup, and a running server
-//	rounds.go                       tables: rounds, medians and ratios
-//	calls.go                        calls by package loadgen
-//	callers.go                      calls through a client library, in a process of their own
-//	throughput.go                   modes throughput and deployed
-//	latency.go                      modes latency and steady
-//	sustained.go neighbour.go       mode sustained, and another user of its disk
-//	shapes.go shards.go policies.go algorithms.go growth.go flood.go startup.go crash.go relay.go library.go cellgate.go cellgate_client.go replay.go
-//	                                the other modes
 package main

@@ -10,12 +10,4 @@
 // The decisions are those of package engine, on a simulated clock. The traffic is seeded, so the
 // picture changes only if an algorithm does, and a test says so. The tests also search for the
 // worst bursts that the page states.
-//
-// # Files
-//
-//	algorithms.go   the algorithms, and what they admit
-//	traffic.go      the calls
-//	draw.go         SVG, and the picture of the algorithms
-//	latency.go      the picture of latencies
-//	main.go         the command
 package main

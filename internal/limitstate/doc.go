@@ -42,15 +42,4 @@
 //
 // A permit counts until its deadline or its release. It is known by its holder's id, so acquiring
 // twice takes one permit, and a late release frees nobody else's.
-//
-// # Files
-//
-//	format.go          the header, and what can be done to a state of any kind
-//	limit.go           Throttle, Take and Debit, on either kind of counter
-//	sliding.go log.go  the two counters
-//	late.go            charges and refunds that correct an earlier call
-//	permits.go         Acquire, Renew and Release
-//	assignments.go     what package policy keeps for an identity
-//	ticket.go          what a reservation has taken, and how much of it can be given back
-//	expiry.go          when the copy of a state may expire
 package limitstate

@@ -8,10 +8,4 @@
 // An OK does not prove that a key stays: a failover can forget it, and a full server can evict it. So
 // a restore succeeds only if, at its end, the replicas have everything, the masters are those of its
 // start, and none of them has evicted a key.
-//
-//	restore.go   the steps of a restore, and reading a file
-//	input.go     checking a file before any key is sent
-//	sender.go    the keys on their way to the server
-//	masters.go   whether the keys have stayed
-//	memory.go    whether the container has room
 package restore

@@ -10,14 +10,4 @@
 // [Replacement], and [Replace] and its relatives on top of it, are the only way in which a file replaces another.
 //
 // A Disk does all of that at random, from a seed. Its operations can also be made to fail, and it can be full.
-//
-// # Files
-//
-//	vfs.go                                                           what persistence needs
-//	links_unix.go links_other.go lock_flock.go lock_other.go os.go   those of the operating system
-//	writeback_linux.go writeback_other.go                            sending their files to the disk early
-//	status_linux.go status_other.go                                  a cheaper look at an open file
-//	room_unix.go remove_linux.go                                     the free space, and freeing it slowly
-//	replace.go                                                       one file takes another's place
-//	disk.go diskfs.go                                                the disk in memory: what it has and may lose; its operations
 package vfs

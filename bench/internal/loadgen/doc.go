@@ -23,14 +23,4 @@
 // and knows how many are allowed and what their remaining tokens add up to. These totals do not
 // depend on the order in which the server reads the connections. They differ if a call is charged
 // twice or not at all, if a key is forgotten, or if two keys are confused.
-//
-// # Files
-//
-//	workload.go               forms of calls, and how keys are chosen
-//	calls.go replies.go       writing calls; reading and checking replies
-//	generator.go              the closed and the open loop
-//	shape.go reconnect.go     calls in transactions and scripts, and on new connections
-//	steps.go                  calls of any command
-//	access.go                 TLS and logging in
-//	conn.go conn_*.go         connections that never block
 package loadgen

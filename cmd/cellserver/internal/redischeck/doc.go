@@ -7,13 +7,6 @@
 // A finding is an obstacle, something that could not be seen, or a note. The answer is yes only if
 // there are none of the first two kinds. A yes also lists what is left to check by hand.
 //
-//	check.go               visits every master and replica
-//	node.go info.go        one server's connection, and its INFO
-//	commands.go            the commands that have been called, modules and functions
-//	keys.go                databases, and the types and sizes of keys
-//	settings.go            directives and ACL rules
-//	report.go              the findings as text
-//
 // # The answer
 //
 // A finding that is in the way makes the answer No. These are in the way:
