@@ -2,7 +2,6 @@ package tidy
 
 import (
 	"go/ast"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -18,65 +17,49 @@ var clockFunctions = map[string][]string{
 var seededRandom = []string{"Rand", "Source", "Source64", "PCG", "ChaCha8", "Zipf"}
 
 // impureImports are packages that a state machine must not import, nor anything below them in the import tree.
-var impureImports = []string{"sync", "net", "os", "syscall", "golang.org/x/sys"}
+var impureImports = folders{"sync", "net", "os", "syscall", "golang.org/x/sys"}
 
-// checkPurity keeps clocks and randomness out of rows 0 to 2, and goroutines, locks and I/O out of the pure packages.
+// checkClock keeps clocks and unseeded randomness out of the pure and the clockless packages.
+func checkClock(t *tree, report report) {
+	checkFoldersExist(t, t.clockless, report)
+	for file := range t.productFiles() {
+		if !t.pure.has(file.folder) && !t.clockless.has(file.folder) {
+			continue
+		}
+		for use, from := range file.selections() {
+			switch name := use.Sel.Name; {
+			case slices.Contains(clockFunctions[from], name):
+				report(t.at(use.Pos()), "%s.%s reads the clock: take now, Unix nanoseconds, as an argument", from, name)
+			case isBelow(from, "math/rand") && !strings.HasPrefix(name, "New") && !slices.Contains(seededRandom, name):
+				report(t.at(use.Pos()), "%s.%s can't be repeated: use a generator with a seed from outside", from, name)
+			}
+		}
+		for _, spec := range file.syntax.Imports {
+			if spec.Name != nil && spec.Name.Name == "." {
+				report(t.at(spec.Pos()), "a dot import hides what is called: import by name")
+			}
+		}
+	}
+}
+
+// checkPurity keeps goroutines, locks and I/O out of the pure packages.
 func checkPurity(t *tree, report report) {
-	needed := map[string]bool{} // folders that use the clock that they are allowed
-	for file := range t.programFiles() {
-		own, _ := t.place(file.folder)
-		if own.row >= 0 && own.row <= lastClocklessRow {
-			usesClock := checkClock(t, file, own.clock != "", report)
-			needed[file.folder] = needed[file.folder] || usesClock
+	checkFoldersExist(t, t.pure, report)
+	for file := range t.productFiles() {
+		if !t.pure.has(file.folder) {
+			continue
 		}
-		if own.pure {
-			checkPure(t, file, report)
+		for _, spec := range file.syntax.Imports {
+			if impureImports.has(importPath(spec)) {
+				report(t.at(spec.Pos()), "%s has no use for %s: leave locks and I/O to package server", file.folder, importPath(spec))
+			}
 		}
-	}
-	for _, folder := range slices.Sorted(maps.Keys(t.places)) {
-		if t.places[folder].clock != "" && !needed[folder] {
-			report(folder, "this package uses no clock: remove the exception")
-		}
-	}
-}
-
-// checkClock reports whether the file uses a clock that its package is allowed.
-func checkClock(t *tree, file *goFile, given bool, report report) (used bool) {
-	for use, from := range file.selections() {
-		name := use.Sel.Name
-		switch {
-		case slices.Contains(clockFunctions[from], name) && given:
-			used = true
-		case slices.Contains(clockFunctions[from], name):
-			report(t.at(use.Pos()), "%s.%s reads the clock: take now, Unix nanoseconds, as an argument", from, name)
-		case isBelow(from, "math/rand") && !strings.HasPrefix(name, "New") && !slices.Contains(seededRandom, name):
-			report(t.at(use.Pos()), "%s.%s can't be repeated: use a generator with a seed from outside", from, name)
+		for node := range ast.Preorder(file.syntax) {
+			if start, ok := node.(*ast.GoStmt); ok {
+				report(t.at(start.Pos()), "%s starts no goroutines: return a value, and let the caller decide", file.folder)
+			}
 		}
 	}
-	for _, spec := range file.syntax.Imports {
-		if spec.Name != nil && spec.Name.Name == "." {
-			report(t.at(spec.Pos()), "a dot import hides what is called: import by name")
-		}
-	}
-	return used
-}
-
-func checkPure(t *tree, file *goFile, report report) {
-	for _, spec := range file.syntax.Imports {
-		if slices.ContainsFunc(impureImports, func(root string) bool { return isBelow(importPath(spec), root) }) {
-			report(t.at(spec.Pos()), "%s has no use for %s: leave locks and I/O to package server", file.folder, importPath(spec))
-		}
-	}
-	for node := range ast.Preorder(file.syntax) {
-		if start, ok := node.(*ast.GoStmt); ok {
-			report(t.at(start.Pos()), "%s starts no goroutines: return a value, and let the caller decide", file.folder)
-		}
-	}
-}
-
-// isBelow reports whether an import path is the root or continues it.
-func isBelow(imported, root string) bool {
-	return imported == root || strings.HasPrefix(imported, root+"/")
 }
 
 // checkOutput lets only commands, benchmarks and the programs of compat_test write to standard output, and forbids commands to

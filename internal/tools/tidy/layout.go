@@ -1,38 +1,51 @@
 package tidy
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
-// checkLayout enforces the rows. Test files may import anything except packages outside the rows, which nothing imports.
-func checkLayout(t *tree, report report) {
-	unplaced := map[string]bool{}
-	for _, file := range t.goFiles {
-		own, placed := t.place(file.folder)
-		if !placed {
-			if !unplaced[file.folder] {
-				report(file.folder, "this package has no row: place it in internal/tools/tidy/house.go")
+// checkLinking keeps the server out of the library and cellgate, through however many imports. Their
+// test support may link it.
+func checkLinking(t *tree, report report) {
+	checkFoldersExist(t, slices.Concat(t.server, t.callers), report)
+	through := map[string]bool{} // the other packages that link it
+	for grown := true; grown; {
+		grown = false
+		for file := range t.programFiles() {
+			for _, imported := range t.ownImports(file) {
+				if (t.server.has(imported) || through[imported]) && !through[file.folder] {
+					through[file.folder], grown = true, true
+				}
 			}
-			unplaced[file.folder] = true
-			continue
 		}
-		for _, spec := range file.syntax.Imports {
-			folder, ours := strings.CutPrefix(importPath(spec), t.module+"/")
-			if !ours || folder == file.folder {
-				continue
+	}
+	for file := range t.productFiles() {
+		for spec, imported := range t.ownImports(file) {
+			if t.callers.has(file.folder) && (t.server.has(imported) || through[imported]) {
+				report(t.at(spec.Pos()), "%s links the server, which %s must reach over the network", imported, file.folder)
 			}
-			imported, placed := t.place(folder)
-			switch {
-			case !placed:
-				report(t.at(spec.Pos()), "%s has no row, so it can't be imported", folder)
-			case imported.row == outside && !(own.row == outside && sameRoot(file.folder, folder)):
-				report(t.at(spec.Pos()), "nothing imports %s", folder)
-			case file.isTest || own.row == outside || own.row == testSupport:
-			case imported.row == testSupport:
-				report(t.at(spec.Pos()), "only tests and benchmarks may import %s", folder)
-			case imported.row >= own.row:
-				report(t.at(spec.Pos()), "%s (row %d) may import from rows below only, and %s is in row %d", file.folder, own.row, folder, imported.row)
-			case !own.allows(folder):
-				report(t.at(spec.Pos()), "%s may import %s only, not %s", file.folder, strings.Join(own.only, ", "), folder)
+		}
+	}
+}
+
+// checkSupport keeps test support out of the product.
+func checkSupport(t *tree, report report) {
+	checkFoldersExist(t, t.testSupport, report)
+	for file := range t.productFiles() {
+		for spec, imported := range t.ownImports(file) {
+			if t.isTestSupport(imported) {
+				report(t.at(spec.Pos()), "only tests and benchmarks may import %s", imported)
 			}
+		}
+	}
+}
+
+// checkFoldersExist keeps a rule from lapsing when its package moves.
+func checkFoldersExist(t *tree, named folders, report report) {
+	for _, folder := range named {
+		if !t.folders[folder] {
+			report(folder, "house.go names this folder, which does not exist")
 		}
 	}
 }

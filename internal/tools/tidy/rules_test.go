@@ -25,22 +25,17 @@ var soundTree = map[string]string{
 	"internal/x/doc.go":     docOf("Package x helps.") + "package x\n",
 	"bench/doc.go":          docOf("Package bench measures.") + "package bench\n\nimport (\n\t_ \"example.org/m/bench/load\"\n\t_ \"example.org/m/server\"\n)\n",
 	"bench/load/doc.go":     docOf("Package load is load.") + "package load\n",
+	"limiter/doc.go":        docOf("Package limiter calls.") + "package limiter\n\nimport _ \"example.org/m/engine\"\n",
 	"gcra/testdata/x.gz":    "\x00",
 }
 
 func soundHouse() house {
 	return house{
 		module: "example.org/m",
-		places: map[string]place{
-			"cmd/c":      {row: 4},
-			"server":     {row: 3},
-			"engine":     {row: 2, only: []string{"gcra"}, pure: true},
-			"gcra":       {row: 0, pure: true},
-			"internal/*": {row: 0},
-			"bench":      {row: outside},
-			"bench/*":    {row: outside},
-		},
-		large: map[string]string{"gcra/testdata/*.gz": "a recording"},
+		pure:   folders{"gcra"}, clockless: folders{"engine", "internal/x"},
+		server: folders{"server"}, callers: folders{"limiter"},
+		testSupport: folders{"bench"},
+		large:       map[string]string{"gcra/testdata/*.gz": "a recording"},
 	}
 }
 
@@ -63,57 +58,50 @@ type ruleCase struct {
 
 var ruleCases = slices.Concat(layoutCases, callCases, sizeCases, commentCases, documentCases)
 
-func withTestSupport(h *house) {
-	h.places["internal/x"] = place{row: testSupport}
-	h.places["internal/y"] = place{row: testSupport}
+// importing is a package whose import of a folder of the module is on line 6.
+func importing(name, folder string) string {
+	return docOf("Package "+name+" imports.") + "package " + name + "\n\nimport _ \"example.org/m/" + folder + "\"\n"
 }
 
 var layoutCases = []ruleCase{
 	{name: "sound"},
-	{name: "import from a row above", files: map[string]string{"gcra/a.go": source(`import _ "example.org/m/server"`)},
-		want: []string{"layout gcra/a.go:3"}},
-	{name: "import from the same row", files: map[string]string{"gcra/a.go": source(`import _ "example.org/m/internal/x"`)},
-		want: []string{"layout gcra/a.go:3"}},
-	{name: "import from below that is not named", files: map[string]string{"engine/a.go": "package engine\n\nimport _ \"example.org/m/internal/x\"\n"},
-		want: []string{"layout engine/a.go:3"}},
-	{name: "import from below that is named by folder", files: map[string]string{"engine/a.go": "package engine\n\nimport _ \"example.org/m/internal/x\"\n"},
-		change: func(h *house) { h.places["engine"] = place{row: 2, only: []string{"gcra", "internal/*"}} }},
-	{name: "import of benchmarks", files: map[string]string{"server/a.go": "package server\n\nimport _ \"example.org/m/bench/load\"\n"},
-		want: []string{"layout server/a.go:3"}},
-	{name: "import of benchmarks by a test", files: map[string]string{"server/a_test.go": "package server\n\nimport _ \"example.org/m/bench\"\n"},
-		want: []string{"layout server/a_test.go:3"}},
-	{name: "import of test support", change: withTestSupport, files: map[string]string{
-		"server/a.go":    "package server\n\nimport _ \"example.org/m/internal/x\"\n",
-		"bench/a.go":     "package bench\n\nimport _ \"example.org/m/internal/x\"\n",
-		"gcra/a_test.go": source(`import _ "example.org/m/internal/x"`)},
-		want: []string{"layout server/a.go:3"}},
-	{name: "what test support may use", change: withTestSupport, files: map[string]string{
-		"internal/y/doc.go": docOf("Package y helps.") + "package y\n\nimport _ \"example.org/m/internal/x\"\n",
-		"internal/y/a.go":   "package y\n\nimport _ \"example.org/m/gcra\"\n",
-		"internal/y/b.go":   "package y\n\nimport \"time\"\n\nvar now = time.Now()\n",
-		"internal/y/c.go":   "package y\n\nimport \"math/rand/v2\"\n\nvar n = rand.IntN(6)\n"}},
-	{name: "package without a row", files: map[string]string{"new/doc.go": docOf("Package new is new.") + "package new\n", "new/a.go": "package new\n"},
-		want: []string{"layout new"}},
-	{name: "import of a package without a row", files: map[string]string{"server/a.go": "package server\n\nimport _ \"example.org/m/new\"\n"},
-		want: []string{"layout server/a.go:3"}},
+	{name: "the library imports the server", files: map[string]string{"limiter/a/doc.go": importing("a", "server")},
+		want: []string{"linking limiter/a/doc.go:6"}},
+	{name: "the library imports a part of the server", files: map[string]string{"limiter/a/doc.go": importing("a", "server/part")},
+		want: []string{"linking limiter/a/doc.go:6"}},
+	{name: "the library links the server through two packages", files: map[string]string{
+		"limiter/a/doc.go":  importing("a", "internal/b"),
+		"internal/b/doc.go": importing("b", "internal/c"),
+		"internal/c/doc.go": importing("c", "server")},
+		want: []string{"linking limiter/a/doc.go:6"}},
+	{name: "the library's tests link the server", files: map[string]string{
+		"limiter/limitertest/doc.go": importing("limitertest", "server"),
+		"limiter/a_test.go":          "package limiter\n\nimport _ \"example.org/m/server\"\n"}},
+	{name: "import of test support", files: map[string]string{
+		"server/a/doc.go": importing("a", "bench/load"),
+		"server/b/doc.go": importing("b", "internal/x/xtest"),
+		"gcra/a_test.go":  source(`import _ "example.org/m/bench"`)},
+		want: []string{"support server/a/doc.go:6", "support server/b/doc.go:6"}},
+	{name: "what test support may use", files: map[string]string{
+		"gcra/gcratest/doc.go": importing("gcratest", "bench/load"),
+		"gcra/gcratest/a.go":   "package gcratest\n\nimport (\n\t_ \"os\"\n\t\"time\"\n)\n\nvar now = time.Now()\n"}},
+	{name: "packages that have moved", change: func(h *house) {
+		h.pure, h.clockless, h.server, h.testSupport = folders{"a"}, folders{"b"}, folders{"d"}, folders{"e"}
+	}, want: []string{"purity a", "clock b", "linking d", "support e"}},
 }
 
 var callCases = []ruleCase{
 	{name: "clock", files: map[string]string{"gcra/a.go": source("import \"time\"\n\nvar now = time.Now()\nvar clock = time.Since\nvar second = time.Second")},
-		want: []string{"purity gcra/a.go:5", "purity gcra/a.go:6"}},
+		want: []string{"clock gcra/a.go:5", "clock gcra/a.go:6"}},
 	{name: "clock by another name", files: map[string]string{"internal/x/a.go": "package x\n\nimport t \"time\"\n\nvar ticks = t.Tick(1)\n"},
-		want: []string{"purity internal/x/a.go:5"}},
+		want: []string{"clock internal/x/a.go:5"}},
 	{name: "clock behind a dot", files: map[string]string{"gcra/a.go": source("import . \"time\"\n\nvar now = Now()")},
-		want: []string{"purity gcra/a.go:3"}},
+		want: []string{"clock gcra/a.go:3"}},
 	{name: "clock where it belongs", files: map[string]string{
 		"server/a.go":    "package server\n\nimport \"time\"\n\nvar now = time.Now()\n",
 		"gcra/a_test.go": source("import \"time\"\n\nvar now = time.Now()")}},
-	{name: "clock that is given", files: map[string]string{"internal/x/a.go": "package x\n\nimport \"time\"\n\nvar now = time.Now()\n"},
-		change: func(h *house) { h.places["internal/x"] = place{row: 0, clock: "it waits"} }},
-	{name: "clock that is given and not used", change: func(h *house) { h.places["internal/x"] = place{row: 0, clock: "it waits"} },
-		want: []string{"purity internal/x"}},
 	{name: "random numbers", files: map[string]string{"gcra/a.go": source("import \"math/rand/v2\"\n\nvar n = rand.IntN(6)\nvar r *rand.Rand = rand.New(rand.NewPCG(1, 2))")},
-		want: []string{"purity gcra/a.go:5"}},
+		want: []string{"clock gcra/a.go:5"}},
 	{name: "goroutine", files: map[string]string{"gcra/a.go": source("func f() {\n\tgo f()\n}")},
 		want: []string{"purity gcra/a.go:4"}},
 	{name: "locks and I/O", files: map[string]string{"gcra/a.go": source("import (\n\t_ \"sync/atomic\"\n\t_ \"net\"\n\t_ \"os\"\n\t_ \"syscall\"\n\t_ \"network\"\n)")},

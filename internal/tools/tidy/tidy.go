@@ -27,8 +27,10 @@ var rules = []struct {
 	name  string
 	check func(*tree, report)
 }{
-	{"layout", checkLayout},
 	{"purity", checkPurity},
+	{"clock", checkClock},
+	{"linking", checkLinking},
+	{"support", checkSupport},
 	{"output", checkOutput},
 	{"package", checkPackage},
 	{"exported", checkExported},

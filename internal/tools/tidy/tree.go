@@ -95,6 +95,28 @@ func (t *tree) programFiles() iter.Seq[*goFile] {
 	}
 }
 
+// productFiles yields the Go files that are neither tests nor test support.
+func (t *tree) productFiles() iter.Seq[*goFile] {
+	return func(yield func(*goFile) bool) {
+		for file := range t.programFiles() {
+			if !t.isTestSupport(file.folder) && !yield(file) {
+				return
+			}
+		}
+	}
+}
+
+// ownImports yields a file's imports of this module's packages, each with its folder.
+func (t *tree) ownImports(file *goFile) iter.Seq2[*ast.ImportSpec, string] {
+	return func(yield func(*ast.ImportSpec, string) bool) {
+		for _, spec := range file.syntax.Imports {
+			if folder, ours := strings.CutPrefix(importPath(spec), t.module+"/"); ours && !yield(spec, folder) {
+				return
+			}
+		}
+	}
+}
+
 // localNames maps the names that a file uses for its imports to their paths. If the file gives no name, it is taken to be the
 // last element of the path that is not a version, a convention that holds for everything the rules ask about.
 func localNames(syntax *ast.File) map[string]string {
