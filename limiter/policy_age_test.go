@@ -2,7 +2,6 @@ package limiter
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -24,13 +23,10 @@ type chargeLog struct {
 	charges []string
 }
 
-// answer ends an outage. Without knowsAge the store is cellserver 0.4.0.
-func (f *chargeLog) answer(reply string, knowsAge bool) {
+// answer ends an outage.
+func (f *chargeLog) answer(reply string) {
 	f.set(func() {
 		f.intercept = func(_ string, args []string) string {
-			if len(args) > 4 && !knowsAge {
-				return "-Cell error: Store error: Usage: cl.charge <id> <policy> <quantity>"
-			}
 			if args[0] == "CL.CHARGE" && args[3] != "0" {
 				f.charges = append(f.charges, strings.Join(args[3:], " "))
 			}
@@ -57,7 +53,7 @@ func TestRefundsSayTheirAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, ctx := chargeLog{fakeStore: newFakeStore()}, t.Context()
 		l, _ := f.limiter(t, Config{})
-		f.answer(unlimitedMonth, true)
+		f.answer(unlimitedMonth)
 		paid, free := l.Check(ctx, "alice", Policy{Name: "api", Cost: 5}), l.Check(ctx, "alice", Policy{Name: "api", Free: true})
 		time.Sleep(time.Minute)
 		l.Settle(ctx, paid, "api", 2)
@@ -93,14 +89,14 @@ func TestBacklogSaysItsAge(t *testing.T) {
 				time.Sleep(24*time.Hour - time.Minute)
 				f := chargeLog{fakeStore: newFakeStore()}
 				l, r := f.limiter(t, Config{})
-				f.answer(test.reply, true)
+				f.answer(test.reply)
 				l.Check(t.Context(), "alice", apiPolicy)
 				f.answerAll(storeFails)
 				l.Charge(t.Context(), "alice", apiPolicy, 7)
 				time.Sleep(5 * time.Minute)
 				synctest.Wait()
 				l.Charge(t.Context(), "alice", apiPolicy, 5)
-				f.answer(test.reply, true)
+				f.answer(test.reply)
 				time.Sleep(untilFlush)
 				if f.want(t, test.want...); r.tokensDropped.Load() != test.dropped {
 					t.Errorf("%d tokens are dropped, want %d", r.tokensDropped.Load(), test.dropped)
@@ -108,38 +104,6 @@ func TestBacklogSaysItsAge(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestStoreWithoutAgeLosesNoCharge(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f, ctx := chargeLog{fakeStore: newFakeStore()}, t.Context()
-		l, r := f.limiter(t, Config{})
-		f.answer(unlimitedMonth, false)
-		d := l.Check(ctx, "alice", Policy{Name: "api", Cost: 5})
-		time.Sleep(time.Hour)
-		if err := l.Settle(ctx, d, "api", 1); err != nil {
-			t.Error(err)
-		}
-		for _, tokens := range []int64{7, -6} { // last month's refund would erase this month's usage
-			wantDecision(t, l.ChargeAgo(ctx, "alice", apiPolicy, tokens, 2*time.Hour), "allowed by store, 9 left")
-		}
-		f.want(t, "-4", "7")
-
-		// Nobody waits for the first of these replies any more, nor for most of the outbox's.
-		f.set(func() { f.latency = 100 * time.Millisecond })
-		l.ChargeAgo(ctx, "alice", apiPolicy, 1, time.Second)
-		time.Sleep(time.Second)
-		f.answerAll(storeFails)
-		for i := range 2 * outbox.FlushBatch {
-			l.Charge(ctx, fmt.Sprint(i), apiPolicy, 1)
-		}
-		f.answer(unlimitedMonth, false)
-		time.Sleep(time.Minute)
-		f.want(t, slices.Repeat([]string{"1"}, 2*outbox.FlushBatch+1)...)
-		if r.tokensDropped.Load() != 0 || r.logged("rejects") != 0 {
-			t.Errorf("the log is %s", &r.log)
-		}
-	})
 }
 
 func TestAgeAppliesToLocalCounts(t *testing.T) {

@@ -103,7 +103,7 @@ func (r *request) readPolicyReply(call *store.Call, integers []int64) {
 		case barred:
 			p.last.BlockedUntil, p.last.Banned = until, named
 		case !blocked && status == statusOver && checking:
-			p.last.BlockedUntil, p.last.Banned = r.endOfNewBan(p, limits, wait), true
+			p.last.BlockedUntil, p.last.Banned = r.endOfNewBan(p, limits), true
 		case !blocked:
 			p.last.BlockedUntil = 0
 		}
@@ -130,20 +130,15 @@ func (r *request) readPolicyReply(call *store.Call, integers []int64) {
 // isMarkedBlocked reports whether a reply to triples says that p's caller is blocked.
 func (r *request) isMarkedBlocked(p *policyCall, limits []store.PolicyLimit) bool {
 	return slices.ContainsFunc(limits, func(limit store.PolicyLimit) bool {
-		return limit.Triple >= 0 && limit.BanMillis < 0 && r.belongsTo(p, &limit)
+		return limit.BanMillis < 0 && r.belongsTo(p, &limit)
 	})
 }
 
-// endOfNewBan returns the end of the ban that a refusal with this wait has started in p, or 0.
-func (r *request) endOfNewBan(p *policyCall, limits []store.PolicyLimit, wait time.Duration) (end time.Duration) {
+// endOfNewBan returns the end of the ban that a refusal has started in p, or 0.
+func (r *request) endOfNewBan(p *policyCall, limits []store.PolicyLimit) (end time.Duration) {
 	for i := range limits {
-		switch limit := &limits[i]; {
-		case !r.belongsTo(p, limit):
-		case limit.BanMillis > 0:
+		if limit := &limits[i]; limit.BanMillis > 0 && r.belongsTo(p, limit) {
 			end = max(end, r.now()+waitOf(limit.BanMillis, time.Millisecond))
-		case limit.BanMillis < 0 && limit.Figures[0] != 0 && !limit.Shadow && wait > r.Limits[r.Decisive].RetryAfter:
-			// No limit accounts for the wait, so one of those that have refused must ban.
-			return r.now() + wait
 		}
 	}
 	return end

@@ -35,7 +35,7 @@ func respOf(elements ...any) string {
 
 // limitReply returns a limit of the policy api that has 4 of 10 tokens left, until an hour from now.
 func limitReply(name, rule, fail string) []any {
-	return []any{"api", name, rule, fail, 0, 0, 10, 4, -1, 3_600_000, 0}
+	return []any{"api", name, rule, fail, 0, 0, 10, 4, -1, 3_600_000, 0, 0}
 }
 
 const storeFails = "-LOADING\r\n"
@@ -165,7 +165,7 @@ func TestRepliesOfALaterServer(t *testing.T) {
 			},
 			"a new status": {respOf(7, -1, -1, []any{}), "over by store, 0 left", "over by local, 0 left, error"},
 			"too few elements": {
-				respOf(0, 0, -1, []any{limitReply("a", "10/1h", "open")[:10]}),
+				respOf(0, 0, -1, []any{limitReply("a", "10/1h", "open")[:11]}),
 				"allowed by local, 4 left, error", "allowed by local, 3 left, error",
 			},
 		} {

@@ -35,7 +35,7 @@ func TestSharedReplies(t *testing.T) {
 	for _, test := range file.Cases {
 		c.run("FLUSHALL")
 		for i, call := range test.Calls {
-			if string(call.Reply) == "null" || strings.Contains(test.About, "0.4.0") {
+			if string(call.Reply) == "null" {
 				continue
 			}
 			for _, command := range call.Before {

@@ -72,7 +72,7 @@ export function isReply(cause: unknown): boolean {
 export function replyError(address: string, cause: unknown): StoreError {
   const error = storeError(address, cause)
   error.message = reworded(error.message)
-  return new (REJECTIONS.includes(error.code) && !lacksAgo(error) ? Rejection : ErrorReply)(error.code, error.message)
+  return new (REJECTIONS.includes(error.code) ? Rejection : ErrorReply)(error.code, error.message)
 }
 
 /** Replaces the server's own advice, which names commands that the application does not send. */
@@ -80,7 +80,7 @@ export function reworded(reply: string): string {
   return reply.replace(/ limits requests in flight: .*/, ` ${NEEDS_RESERVE}`)
 }
 
-/** Reports whether the server is too old for a command, or its ACL user may not run it. */
+/** Reports whether the server lacks a command, or its ACL user may not run it. */
 export function lacksCommand(error: StoreError): boolean {
   return error instanceof Rejection && /: (?:ERR unknown command|NOPERM .* permissions to run)/.test(error.message)
 }
@@ -98,11 +98,6 @@ export function needsReserveError(policy: string): StoreError {
 /** Returns the name of a policy that the server lacks, or takes only in a reservation. */
 export function rejectedPolicy(error: StoreError): string | undefined {
   return error instanceof Rejection ? /(?:ERR unknown|the) policy '(.*?)'/.exec(error.message)?.[1] : undefined
-}
-
-/** Reports whether this is what release 0.4.0 answers to a CL.CHARGE with AGO. */
-export function lacksAgo(error: unknown): boolean {
-  return (error as Error).message.includes('Store error: Usage: cl.charge')
 }
 
 export function closedError(): StoreError {

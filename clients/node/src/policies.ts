@@ -3,7 +3,7 @@ import { DAY_MS } from './calendar.js'
 import type { Charge } from './charges.js'
 import type { Command } from './connection.js'
 import { decide, type Decision, type Status } from './decision.js'
-import { lacksAgo, NEEDS_RESERVE, StoreError } from './error.js'
+import { NEEDS_RESERVE, StoreError } from './error.js'
 import { type Figures, readFigures, waitOf } from './figures.js'
 import { keyOf, policyIdentity } from './key.js'
 import type { Kind, OnFailure } from './kind.js'
@@ -14,14 +14,13 @@ import type { Parts } from './parts.js'
 import { localKey, Plans, type PolicyLimit, type Terms } from './plans.js'
 import { limitsPlaces, parseRule, type Rule } from './rule.js'
 import type { Store } from './store.js'
-import { stillCounting, windowAt } from './tally.js'
+import { windowAt } from './tally.js'
 
 type LimitReply = [
   policy: string, name: string, rule: string, fail: FailureMode, shadow: number,
-  ...figures: Figures, assigned: number, banMs?: number, triple?: number,
+  ...figures: Figures, assigned: number, banMs: number, triple?: number,
 ]
 const LIMIT = 6
-const RETRY_AFTER = 8
 const ASSIGNED = 10
 const BAN_MS = 11
 const TRIPLE = 12
@@ -131,18 +130,7 @@ export class Policies implements Kind<PolicyItem> {
         const counts = rules.length > 0 ? rules.some(rule => now < countsUntil(rule, sum, since)) : now < givenUpAt
         return counts ? sum : 0
       },
-      send: async (sum, agoMs, delivery) => {
-        try {
-          return await (agoMs > 0 ? send(delivery, `${sum}`, 'AGO', `${agoMs}`) : send(delivery, `${sum}`))
-        } catch (error) {
-          if (agoMs === 0 || !lacksAgo(error)) throw error
-          // Such a server takes it now in every limit. So a refund is cut to what one of the limits
-          // that are known here would still take.
-          this.#parts.log.warn('ago', 'the server lacks AGO, so late charges count as made now; upgrade it')
-          const parts = (terms ? enforced : item.rule ? [item.rule] : []).map(rule => stillCounting(sum, agoMs, 0, rule, Date.now()))
-          return send(delivery, `${sum < 0 && parts.length > 0 ? Math.min(...parts) : sum}`)
-        }
-      },
+      send: (sum, agoMs, delivery) => agoMs > 0 ? send(delivery, `${sum}`, 'AGO', `${agoMs}`) : send(delivery, `${sum}`),
     }
   }
 
@@ -159,9 +147,6 @@ export class Policies implements Kind<PolicyItem> {
     const wait = waitOf(retryAfterMs)
     const decisiveRow = rows[index]
     const statuses: Status[] = []
-    // Release 0.4.0 does not say that a ban begins, but no limit accounts for its wait. Any policy
-    // that has refused may be the one that bans.
-    const banBegins = verdict === OVER_LIMIT && !charge && retryAfterMs > (decisiveRow?.[RETRY_AFTER] ?? Infinity)
     let decisive: Status | undefined
     let blocked: Item | undefined
     const namesBlocked = verdict === BLOCKED && rows.some(hasBlockedCaller)
@@ -178,12 +163,12 @@ export class Policies implements Kind<PolicyItem> {
       const terms: Terms = { policy: item.name, limits: [], shadows: [], assigned }
       let banMs = 0
       for (const row of own) {
-        const [policy, name, text, fail, shadow, limited] = row
+        const [policy, name, text, fail, shadow] = row
         if (shadow) {
           terms.shadows.push(text)
           continue
         }
-        banMs = Math.max(banMs, row[BAN_MS] ?? (banBegins && limited && item.cost > 0 ? wait : 0))
+        banMs = Math.max(banMs, row[BAN_MS])
         // A count of 0 is sent as 1, which every client can read.
         const rule = parseRule(row[LIMIT] === 0 ? text.replace(/^\d+/, '0') : text)
         const limit = { name: `${policy}/${name}`, rule, fail }

@@ -189,7 +189,7 @@ class Log implements Tally {
 }
 
 /** Returns the part of a late charge or refund that a limit takes, as the server reckons it. */
-export function stillCounting(charge: number, agoMs: number, used: number, rule: Rule, now: number): number {
+function stillCounting(charge: number, agoMs: number, used: number, rule: Rule, now: number): number {
   if (rule.algorithm === 'window') return now - agoMs >= windowAt(rule, now).start ? charge : 0
   const tokens = Math.abs(charge)
   const drained = Math.floor((agoMs * rule.count) / rule.periodMs)

@@ -39,13 +39,11 @@ export interface ServerProcess {
 
 /** Resolves when the server accepts connections. It does not keep this process alive. */
 export async function startProcess(policyPath: string): Promise<ServerProcess> {
-  for (let tries = 1, testMode = TEST_MODE; ; tries++) {
+  for (let tries = 1; ; tries++) {
     try {
-      return await startOn(await freePort(), [...testMode, '--policy-file', policyPath])
+      return await startOn(await freePort(), [...TEST_MODE, '--policy-file', policyPath])
     } catch (error) {
-      const { message } = error as Error
-      if (testMode.length > 0 && message.includes('test-mode')) testMode = [] // an older server
-      else if (tries >= MAX_TRIES || !/address already in use/i.test(message)) throw error
+      if (tries >= MAX_TRIES || !/address already in use/i.test((error as Error).message)) throw error
     }
   }
 }

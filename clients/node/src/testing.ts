@@ -120,15 +120,13 @@ async function start(policyFile: string | URL, options: TestServerOptions, by: '
 
 async function advance(send: TestServer['send'], ms: number): Promise<void> {
   check(Number.isFinite(ms) && ms >= 0, 'the time is a number of milliseconds from 0')
-  await send('DEBUG', 'ADVANCE-CLOCK', Math.ceil(ms)).catch((error: Error) => {
-    throw error.message.includes('DEBUG command not allowed') ? new Error('cellserver: advance needs a newer cellserver on the PATH') : error
-  })
+  await send('DEBUG', 'ADVANCE-CLOCK', Math.ceil(ms))
 }
 
 /** It never rejects. The test has been told of sendErrors already, and may have expected them. */
 async function findFaults({ failures, policies }: RecordingLimiter, send: TestServer['send'], sendErrors: string[]): Promise<string[]> {
   const plans = await findUnknownPlans(policies, send).catch((error: Error) => [`the plans cannot be checked: ${error.message}`])
-  // The command fails on an older server, or if the test has changed its users.
+  // The command fails if the test has changed its users.
   const rejected = await send('DEBUG', 'REJECTED-CALLS').catch(() => []) as string[]
   const isNews = (reply: string) => ![...failures, ...sendErrors].some(told => told.endsWith(reply))
   return [...[...failures, ...rejected.map(reworded).filter(isNews)].map(reason => `the server did not decide a call: ${reason}`), ...plans]

@@ -115,23 +115,6 @@ test('replies to CL.CHECK, and outages after them', async t => {
   }
 })
 
-test('a server without AGO gets a charge without its age, and no refund for last month', async t => {
-  t.mock.method(Date, 'now', () => replies.now_ms)
-  const sent = []
-  t.mock.method(Store.prototype, 'send', async ({ args }) => {
-    if (args.includes('AGO')) throw new Error(`host:6379: ${replies.ago_error}`)
-    sent.push(args.join(' '))
-    return replies.cases[0].calls[0].reply
-  })
-  const limiter = newLimiter(t, `unix://${folder()}/none`)
-  for (const [cost, agoMs] of [[7, 1e10], [-5, 1e10], [-5, 1500]]) {
-    const { error } = await limiter.charge('a', 'tokens', cost, { agoMs })
-    assert.equal(error, undefined)
-  }
-  assert.deepEqual(sent, ['a tokens 7', 'a tokens 0', 'a tokens -5'])
-  assert.equal(limiter.lines.filter(line => line.startsWith('cellserver: the server lacks AGO')).length, 1)
-})
-
 test('the type of a refusal', () => {
   for (const { accept, json } of cases.headers.accept) {
     const { body } = refusal({ overLimit: true, limits: [] }, accept.length ? accept.join(', ') : undefined)

@@ -2,7 +2,6 @@
 
 import asyncio
 import gc
-import json
 import os
 import threading
 import traceback
@@ -10,10 +9,9 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
 import pytest
-from servers import LONG, ROOT, eventually
+from servers import LONG, eventually
 
 from cellserver import ClientAddress, Header, Limit, Limiter, Policy
-from cellserver._charge import Charge
 
 DAILY = Limit("daily", "50/100d")
 
@@ -103,21 +101,6 @@ def test_a_billing_day_a_top_up_and_a_late_charge(limiter, unreachable, server):
         assert str(each.charge("a", tokens, 300, ago=0.001).decisive.rule) == "1000500/month:15"
         refund = asyncio.run(each.acharge("a", tokens, -900, ago=timedelta(days=40)))
         assert refund.decisive.remaining == 1000200
-
-
-def test_a_server_without_ago_gets_the_charge_without_its_age(limiter, monkeypatch, caplog):
-    error = json.loads((ROOT / "clients/testdata/replies.json").read_text())["ago_error"]
-
-    def as_for_0_4_0(charge, now, words=Charge.words):
-        sent = words(charge, now)
-        return ("EVAL", "return {err = ARGV[1]}", 0, error) if "AGO" in sent else sent
-
-    monkeypatch.setattr(Charge, "words", as_for_0_4_0)
-    for left in 999_993, 999_986:
-        assert remaining(limiter.charge("a", "tokens", 7, ago=10**7)) == [left]
-    assert remaining(limiter.charge("a", "tokens", -5, ago=10**7)) == [999_986]
-    assert remaining(limiter.charge("a", "tokens", -5, ago=0.001)) == [999_991]
-    assert "lacks AGO" in caplog.text
 
 
 def test_threads_and_event_loops_share_a_limiter(limiter):

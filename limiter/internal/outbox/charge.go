@@ -119,9 +119,6 @@ func (s Sending) Await(deadline time.Duration, read Reader) error {
 			_, err := o.wait(lifetime, call, o.now()+lateReplyTimeout)
 			s.accountFor(err)
 		})
-	case lacksAge(call, err):
-		call.Release()
-		return o.Send(o.withoutAge(c)).Await(deadline, read)
 	case isSaturated(err):
 		call.Release()
 		probe := o.chargeCommand(c, 0)
@@ -150,7 +147,7 @@ func (s Sending) accountFor(err error) {
 	case err == nil || c.Name == "" || isSaturated(err):
 	case s.call.Unanswered():
 		o.Drop(c, errNoReply)
-	case s.call.Written() && store.Permanent(err) && !lacksAge(s.call, err):
+	case s.call.Written() && store.Permanent(err):
 		o.Drop(c, err)
 	default:
 		o.Keep(c)
@@ -159,26 +156,10 @@ func (s Sending) accountFor(err error) {
 
 // Handles reports whether err is a reply to a charge for which the Outbox has a remedy.
 func Handles(call *store.Call, err error) bool {
-	return call.Args[0] == "CL.PDEBIT" && isSaturated(err) || lacksAge(call, err)
+	return call.Args[0] == "CL.PDEBIT" && isSaturated(err)
 }
 
 // isSaturated reports whether the store says that a key's debt is as large as it can record.
 func isSaturated(err error) bool {
 	return store.Replied(err, gcra.ErrQuantity.Error()) || store.Replied(err, gcra.ErrWindowQuantity.Error())
-}
-
-// lacksAge reports whether err is what cellserver 0.4.0 answers to AGO.
-func lacksAge(call *store.Call, err error) bool {
-	return len(call.Args) == 6 && call.Args[0] == "CL.CHARGE" && store.Replied(err, "Cell error: Store error: Usage: cl.charge")
-}
-
-// withoutAge returns the charge for a store that lacks AGO. Such a store takes it now in all limits, so a
-// refund is left out once the longest limit's window has ended.
-func (o *Outbox) withoutAge(c Charge) Charge {
-	now, at := o.config.Epoch.Add(o.now()+RefundMargin), o.config.Epoch.Add(c.At)
-	c.Late = false
-	if c.Tokens < 0 && now.UnixNano() >= c.Rule.WindowEndAt(at.UnixNano()) {
-		c.Tokens = 0
-	}
-	return c
 }

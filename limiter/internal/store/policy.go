@@ -18,8 +18,8 @@ type PolicyLimit struct {
 	Figures                  [5]int64 // as from CL.PTHROTTLE
 	Assigned                 bool     // it comes from the identity's own assignments
 
-	// BanMillis is the length of the ban that this limit has just started, or 0. It is -1 from
-	// cellserver 0.4.0, which does not say, and in a reply to triples for a blocked caller.
+	// BanMillis is the length of the ban that this limit has just started, or 0. It is -1 in a
+	// reply to triples for a blocked caller.
 	BanMillis int64
 
 	// Triple is the index of the limit's triple, or -1 if the command has none.
@@ -45,9 +45,7 @@ func (c *Call) readPolicyReply(message *rueidis.RedisMessage) error {
 		for i := range limit.Figures {
 			limit.Figures[i] = e.integer()
 		}
-		if limit.Assigned, limit.BanMillis = e.integer() != 0, -1; len(e.rest) > 0 {
-			limit.BanMillis = e.integer()
-		}
+		limit.Assigned, limit.BanMillis = e.integer() != 0, e.integer()
 		if limit.Triple = -1; c.Triples > 0 {
 			limit.Triple = int(e.integer())
 		}

@@ -5,7 +5,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
-from ._counters import still_counting
 from ._policies import PolicyMemory
 from ._resp import Words
 from ._rule import MAX_TOKENS, Rule
@@ -69,16 +68,6 @@ class Charge:
     def probe(self) -> Words:
         """Return a command that tries the store in its place, and can be repeated."""
         return *self.target, 0
-
-    def without_age(self, now: float) -> "Charge":
-        """Return the charge for a server that lacks AGO, and takes it now in every limit.
-
-        A refund is cut to what one of the limits that are known here would still take.
-        """
-        tokens = self.tokens
-        if tokens < 0 and self.rules:
-            tokens = min(still_counting(tokens, now - self.at, 0, rule, now) for rule in self.rules)
-        return replace(self, tokens=tokens, late=False)
 
     def add_to(self, parts: list["Charge"], now: float) -> list["Charge"]:
         """Add it to the tokens that wait for its key, which are in the order of their times.

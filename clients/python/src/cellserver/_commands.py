@@ -44,13 +44,8 @@ def triple_words(triples: Sequence[Triple]) -> Words:
 
 
 def lacks_command(outcome: Any) -> bool:
-    """Report whether the server is too old for the command, or the ACL user may not run it."""
+    """Report whether the server lacks the command, or the ACL user may not run it."""
     return _is_rejected(outcome, "unknown command") or _is_rejected(outcome, "permissions to run")
-
-
-def lacks_age(outcome: Any) -> bool:
-    """Report whether this is the reply of release 0.4.0 to AGO."""
-    return _is_rejected(outcome, "Store error: Usage: cl.charge")
 
 
 def crosses_slots(outcome: Any) -> bool:
@@ -187,7 +182,7 @@ def _read_limits(
         else:
             standing = standings[triple]
             standing.assigned |= bool(answer[_ASSIGNED])
-            standing.blocked |= has_index and answer[_BAN_MS] < 0
+            standing.blocked |= answer[_BAN_MS] < 0
             if shadow:
                 with suppress(ValueError):  # a rule of a later release must not spoil the decision
                     standing.rules.append(read_policy_rule(answer[_RULE].decode()))
@@ -196,11 +191,7 @@ def _read_limits(
             status = _policy_status(triple, rule, answer, charged)
             standing.rules.append(rule)
             standing.limits.append(status)
-            if len(answer) > _BAN_MS:
-                standing.ban = max(standing.ban, answer[_BAN_MS] / 1000)
-            elif i == index and verdict == _OVER_LIMIT and status.cost and wait_ms > answer[8]:
-                # Release 0.4.0 does not say, but only a ban makes the wait longer than the limit's.
-                standing.ban = wait_ms / 1000
+            standing.ban = max(standing.ban, answer[_BAN_MS] / 1000)
         if not shadow:
             limits.append(status)
             if i == index:

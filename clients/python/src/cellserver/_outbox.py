@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 from ._call import Call, Steps
 from ._charge import Charge
-from ._commands import crosses_slots, lacks_age, lacks_command, needs_reserve
+from ._commands import crosses_slots, lacks_command, needs_reserve
 from ._errors import NotRun, StoreError, Unanswered
 from ._policies import PolicyMemory
 from ._process import park_if_forked, start_thread, uptime
@@ -121,11 +121,6 @@ class Outbox:
         if isinstance(result, NotRun):
             self.keep([debt])
         elif isinstance(debt, Charge):
-            if lacks_age(result) and debt.late:
-                self._reporter.warn(
-                    "the server lacks AGO, so late charges count as made now; upgrade it"
-                )
-                return [debt.without_age(time.time())]
             if not (debt.settles and needs_reserve(result)):  # a place has no tokens to lose
                 self._drop(debt, result)
         elif isinstance(result, Unanswered):

@@ -18,8 +18,6 @@ TIMEOUT = 30.0  # seconds, which a busy machine does not reach
 _PORT_TRIES = 5  # a parallel runner can take a free port before the server does
 _MAX_IDLE = 8  # servers that wait for the next test with their policy file
 
-_TEST_MODE = ["--test-mode", "yes", "--enable-debug-command", "local"]
-
 # The watchdog's input ends when this process does, even by SIGKILL.
 _WATCHDOG = 'read _; kill -9 "$1"; command -p rm -rf "$2"'
 
@@ -36,23 +34,20 @@ class ServerProcess:
         if not (program := shutil.which("cellserver")):
             raise RuntimeError(_NOT_FOUND)
         command = [program, "--bind", "127.0.0.1", "--save", "", "--shards", "1"]
+        command += ["--test-mode", "yes", "--enable-debug-command", "local"]
         if policy_file:
             command += ["--policy-file", str(policy_file)]
         self.policies = _read(policy_file)
-        test_mode = _TEST_MODE
         for _ in range(_PORT_TRIES):
             with ExitStack() as stack:
-                self._start(command + test_mode, port or _free_port(), stack)
+                self._start(command, port or _free_port(), stack)
                 if self._becomes_ready():
                     self.stop = stack.pop_all().close
                     return
                 log = self._log()
-            if "address already in use" in log.lower():
-                port = 0
-            elif test_mode and "test-mode" in log:  # an older server
-                test_mode = []
-            else:
+            if "address already in use" not in log.lower():
                 break
+            port = 0
         raise RuntimeError(f"cellserver did not start:\n{log}")
 
     @property

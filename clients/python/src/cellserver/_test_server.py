@@ -52,17 +52,12 @@ class Server:
         if not 0 <= seconds < math.inf:
             raise ValueError("the time must be finite, and not negative")
         self._changed = True
-        try:
-            self.command("DEBUG", "ADVANCE-CLOCK", math.ceil(seconds * 1000))
-        except RuntimeError as error:
-            if "DEBUG command not allowed" in str(error):
-                raise RuntimeError("advance needs a newer cellserver on the PATH") from None
-            raise
+        self.command("DEBUG", "ADVANCE-CLOCK", math.ceil(seconds * 1000))
 
     def _take_rejections(self) -> list[str]:
         try:
             replies = self.command("DEBUG", "REJECTED-CALLS")
-        except RuntimeError:  # an older server, or the test has changed its users
+        except RuntimeError:  # the test has changed its users
             return []
         return [reply for reply in replies if reply not in self._raised]
 
