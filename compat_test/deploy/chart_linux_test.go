@@ -222,7 +222,6 @@ func TestChartRefusesValues(t *testing.T) {
 		"memory=8Gi,existingSecret=own":               "<nil>", // it may be a release that Argo CD has installed
 		"memory=8Gi,checkStorage=false":               "<nil>",
 		"masters=2,standalone.enabled=true":           "standalone.enabled=false",
-		"image=cellserver:0.6.0," + withTLS:           "need a later image",
 		`podLabels.app\.kubernetes\.io/name=a`:        "podLabels",
 		"fullnameOverride=" + strings.Repeat("a", 52): "<nil>",
 		"fullnameOverride=" + strings.Repeat("a", 53): "52 characters",

@@ -36,7 +36,7 @@ func TestChartStandaloneService(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for values, port := range map[string]string{
-		"masters=1": "6380", "single=true": "6379", "masters=2": "", "standalone.enabled=false": "", "image=cellserver:0.6.0": "",
+		"masters=1": "6380", "single=true": "6379", "masters=2": "", "standalone.enabled=false": "",
 	} {
 		c, address := renderChart(t, "--set="+values), clusterService
 		c.want("Service", "cellserver", map[string]string{"spec ports": `[{"name":"redis","port":6379}]`})

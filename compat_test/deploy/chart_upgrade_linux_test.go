@@ -200,33 +200,3 @@ func TestChartKeepsWhatItsFirstReleaseMade(t *testing.T) {
 		}
 	}
 }
-
-// The servers of 0.6.0 get today's chart, then today's image, and are rolled back.
-func TestChartRollsOutOverItsFirstRelease(t *testing.T) {
-	testenv.SkipUnlessAll(t)
-	t.Parallel()
-	first, oldServer := renderRelease(t, "cellserver", firstChartDir(t)), oldrelease.Server(t, firstChart)
-	r := first.schedule()
-	rollOut := func(c *chart, program string) {
-		r.apply(c)
-		for _, pod := range r.pods {
-			pod.program = program
-		}
-		if len(r.nodes) == 0 {
-			r.start(r.pods...)
-		} else {
-			r.rollingRestart()
-		}
-		r.awaitRoles(1, 2)
-		r.spend()
-		if err := r.as("app").Do(t.Context(), "CL.THROTTLE", "k", 9, 1, 1).Err(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	rollOut(first, oldServer)
-	rollOut(renderRelease(t, "cellserver", withFirstDefaults(t)), oldServer)
-	rollOut(renderChart(t), "")
-	r.wantStandalone("app", chartPassword("app"))
-	rollOut(first, oldServer)
-	r.wantExact()
-}

@@ -68,11 +68,8 @@ groups:
           why: These clients get no decisions, even if the master is healthy.
           todo: The node's log has the error, and docs/operate/high-availability.md says what to do about each.
 
-      # 0.9.0 also reports the errors of monitors and health checks as a problem, so its "errors" are left out.
       - alert: CellserverCallsFail
-        expr: |
-          cellserver_problems{kind=~"login|paused"} == 1
-            or (cellserver_problems{kind="errors"} == 1 unless on (job, instance) cellserver_build_info{version="0.9.0"})
+        expr: cellserver_problems{kind=~"login|paused|errors"} == 1
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -227,14 +224,10 @@ groups:
           why: A caller that gets an error instead of a decision has no limit, or no service.
           todo: INFO errorstats counts the errors by their first word, INFO commandstats by command.
 
-      # Servers before 0.9.0 count only limits.
       - alert: CellserverRefusesMost
         expr: |
-          (
-            sum without (outcome) (rate(cellserver_calls_total{outcome="refused"}[5m])) / sum without (outcome) (rate(cellserver_calls_total[5m]))
-            or sum without (outcome) (rate(cellserver_decisions_total{outcome="refused"}[5m]))
-              / sum without (outcome) (rate(cellserver_decisions_total{outcome=~"allowed|refused"}[5m]))
-          ) > 0.5
+          sum without (outcome) (rate(cellserver_calls_total{outcome="refused"}[5m]))
+            / sum without (outcome) (rate(cellserver_calls_total[5m])) > 0.5
         for: 15m
         labels: {severity: info}
         annotations:

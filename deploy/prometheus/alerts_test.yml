@@ -18,8 +18,6 @@ tests:
       - {series: 'cellserver_problems{instance="good",kind="errors"}', values: '0x47 1x2 0x10'}
       - {series: 'cellserver_problems{instance="bad",kind="errors"}', values: '1x60'}
       - {series: 'cellserver_build_info{instance="bad",version="1.0.0"}', values: '1x60'}
-      - {series: 'cellserver_problems{instance="old",kind="errors"}', values: '1x60'}
-      - {series: 'cellserver_build_info{instance="old",version="0.9.0"}', values: '1x60'}
       - {series: 'cellserver_changes_refused{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_snapshot_failed{instance="bad"}', values: '1x60'}
       - {series: 'cellserver_log_failed{instance="bad"}', values: '1x60'}
@@ -34,6 +32,8 @@ tests:
       - {series: 'cellserver_pass_duration_seconds_bucket{instance="bad",le="0.01"}', values: '0+98x60'}
       - {series: 'cellserver_pass_duration_seconds_bucket{instance="bad",le="0.1"}', values: '0+100x60'}
       - {series: 'cellserver_pass_duration_seconds_bucket{instance="bad",le="+Inf"}', values: '0+100x60'}
+      - {series: 'cellserver_calls_total{instance="bad",outcome="allowed"}', values: '0+10x60'}
+      - {series: 'cellserver_calls_total{instance="bad",outcome="refused"}', values: '0+80x60'}
       - {series: 'cellserver_decisions_total{instance="bad",outcome="allowed"}', values: '0+10x60'}
       - {series: 'cellserver_decisions_total{instance="bad",outcome="refused"}', values: '0+80x60'}
       - {series: 'cellserver_decisions_total{instance="bad",outcome="error"}', values: '0+10x60'}
@@ -230,7 +230,7 @@ tests:
           - {labels: '{alertname="CellserverReplicaMissing", instance="cluster-none"}', value: 1}
           - {labels: '{alertname="CellserverReplicaMissing", instance="cluster-fewer"}', value: 1}
 
-  # What was counted before the first scrape alerts too, and shares go by calls where a server counts them.
+  # What was counted before the first scrape alerts too, and shares go by calls.
   - interval: 1m
     input_series:
       - {series: 'cellserver_commands_refused_total{instance="new",reason="database"}', values: '_x50 8x10'}

@@ -14,23 +14,10 @@ The directives that depend on a pod's image, ports or volumes. They are not in t
 during a rollout the pods of both revisions read that.
 */}}
 {{- define "cellserver.arguments" -}}
-{{- $old := include "cellserver.hasOldImage" . }}
-{{- $tls := .Values.tls | default dict }}
-{{- if $old -}}
-- --requirepass
-- $(REDISCLI_AUTH)
-{{- if not .Values.single }}
-- --masterauth
-- $(NODE_PASSWORD)
-{{- end }}
-{{- else -}}
+{{- $tls := .Values.tls | default dict -}}
 - --password-dir /etc/passwords
-{{- end }}
 {{- range $user, $rules := include "cellserver.users" . | fromYaml }}
 - --user {{ $user }} {{ $rules }}
-{{- if $old }}
-- ">$({{ upper $user }}_PASSWORD)"
-{{- end }}
 {{- end }}
 {{- if and (include "cellserver.hasStandalone" .) (not .Values.single) }}
 - --{{ if $tls.enabled }}tls-{{ end }}standalone-port 6380

@@ -24,7 +24,7 @@ warns if a map replaces a boolean.
 
 {{/* Whether there is a Service for clients that are not in cluster mode. */}}
 {{- define "cellserver.hasStandalone" -}}
-{{- if and (eq (int .Values.masters) 1) (or .Values.single (not (include "cellserver.hasOldImage" .))) }}
+{{- if eq (int .Values.masters) 1 }}
 {{- include "cellserver.isOn" .Values.standalone }}
 {{- end }}
 {{- end }}
@@ -49,11 +49,6 @@ warns if a map replaces a boolean.
   {{- $isChosen := or (.Values.global).imageRegistry $image.registry $image.repository $image.digest }}
   {{- if $image.pullPolicy }}{{ $image.pullPolicy }}{{ else if not $isChosen }}Never{{ end }}
 {{- end }}
-{{- end }}
-
-{{/* An upgrade that reuses its values keeps the image of 0.6.0, which has no shell and fewer directives. */}}
-{{- define "cellserver.hasOldImage" -}}
-{{ include "cellserver.image" . | regexFind ":v?0\\.6\\.0\\b" }}
 {{- end }}
 
 {{/* A value as text. toString would write a large number from a values file as 1.048576e+07. */}}

@@ -1,11 +1,7 @@
 {{- $name := print (include "cellserver.name" .) "-check" }}
 {{- $hook := dict "annotations" (dict "helm.sh/hook" "pre-install,pre-upgrade,pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded") }}
-{{- $old := include "cellserver.hasOldImage" . }}
 
 {{- $checks := dict "config" (concat (list "/cellserver" "check" "--config" "/check/cellserver.conf") (include "cellserver.arguments" . | fromYamlArray)) }}
-{{- if $old }}
-{{- $checks = dict "image" (list "/cellserver" "--version") }}
-{{- end }}
 {{- if .Values.policies }}
 {{- $_ := set $checks "policies" (list "/cellserver" "check" "/check/policies.conf") }}
 {{- end }}
@@ -14,7 +10,7 @@
 {{- end }}
 
 {{- /* Argo CD and rollbacks get past guards.yaml. But a pod's variables say which Services exist. */}}
-{{- if and (gt (int .Values.masters) 1) (not $old) }}
+{{- if gt (int .Values.masters) 1 }}
 {{- $variable := print (include "cellserver.name" . | upper | replace "-" "_") "_STANDALONE_SERVICE_HOST" }}
 {{- $_ := set $checks "masters" (list "/bin/sh" "-c" (printf `[ -z "$%s" ] || { echo %q; exit 1; }` $variable (include "cellserver.standaloneInUse" .))) }}
 {{- with $checks.rules }}{{/* cellgate would take some of those variables for its own. */}}

@@ -27,9 +27,6 @@ Several masters would cut off the clients of the Service {{ include "cellserver.
 {{- if and (gt (int .Values.masters) 1) (or (.Values.standalone).enabled (lookup "v1" "Service" .Release.Namespace (print $name "-standalone"))) }}
 {{- fail (include "cellserver.standaloneInUse" .) }}
 {{- end }}
-{{- if and (include "cellserver.hasOldImage" .) (or $tls.enabled (.Values.standalone).enabled) }}
-{{- fail (printf "tls.enabled and standalone.enabled need a later image than %s." (include "cellserver.image" .)) }}
-{{- end }}
 
 {{- if $tls.enabled }}
 {{- $secret := tpl (required "tls.enabled needs the name of a Secret in tls.existingSecret." $tls.existingSecret) . }}

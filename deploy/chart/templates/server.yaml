@@ -2,7 +2,6 @@
 {{- $labels := include "cellserver.labels" (list . "cellserver") }}
 {{- $secret := include "cellserver.secret" . }}
 {{- $users := include "cellserver.users" . | fromYaml | keys | sortAlpha }}
-{{- $old := include "cellserver.hasOldImage" . }}
 {{- $tls := (.Values.tls).enabled | default false }}
 {{- $forGuards := dict "cellserver/masters" .Values.masters "cellserver/replicas" .Values.replicas "cellserver/secret" $secret "cellserver/chart" .Chart.Name "cellserver/tls" $tls -}}
 
@@ -77,9 +76,6 @@ spec:
             - {name: CELLSERVER_URL, value: "rediss://{{ include "cellserver.clusterAddress" . }}"}
             - {name: SSL_CERT_FILE, value: /etc/tls/ca.crt}
             {{- end }}
-            {{- if $old }}{{ range $users }}
-            - {{ include "cellserver.password" (list $ . (print (upper .) "_PASSWORD")) }}
-            {{- end }}{{ end }}
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
@@ -102,7 +98,7 @@ spec:
           {{- $ready := fromYaml "{httpGet: {path: /readyz, port: metrics}, timeoutSeconds: 3, periodSeconds: 2}" }}
           livenessProbe: {{ include "cellserver.override" (list $live .Values.livenessProbe) }}
           readinessProbe: {{ include "cellserver.override" (list $ready .Values.readinessProbe) }}
-          {{- if not (or .Values.single $old) }}
+          {{- if not .Values.single }}
           # A pod serves on until it has left the Services' endpoints, so no client reconnects to a closed port.
           lifecycle:
             preStop:
