@@ -3,13 +3,16 @@ package engine
 import "slices"
 
 // Effects is a sink of changes. It is told of every change of a shard's state, in the order in which they are made: applying them
-// to an empty engine gives the same state. Set and Delete are told once they are made; Flush and Swap just before, so that a sink
-// can still look at what goes. A key's bytes are valid until the call returns.
+// to an empty engine gives the same state. Set, SetString and Delete are told once they are made; Flush and Swap just before, so
+// that a sink can still look at what goes. A key's bytes are valid until the call returns.
 //
 // The death of an entry is not a change: every copy of it dies at the same time. See TellReclaimed for copies that do not.
 type Effects interface {
 	// Set says that the key has this TAT, in Unix nanoseconds.
 	Set(db int, hash uint64, key []byte, tatNanos int64)
+	// SetString says that the key has this value, which is not a TAT and is valid until the call returns,
+	// and this expiry, in Unix milliseconds or NoExpiry.
+	SetString(db int, hash uint64, key, value []byte, expiryMillis int64)
 	// Delete says that the key is gone.
 	Delete(db int, hash uint64, key []byte)
 	// Flush says that a database is emptied.
@@ -17,20 +20,6 @@ type Effects interface {
 	// Swap says that two databases change places.
 	Swap(a, b int)
 }
-
-// StringEffects is a sink that is also told of values that are not TATs. Any other sink is told that
-// such a key is deleted, so it has exactly the TATs.
-type StringEffects interface {
-	Effects
-	// SetString says that the key has this value, which is valid until the call returns, and this
-	// expiry, in Unix milliseconds or NoExpiry.
-	SetString(db int, hash uint64, key, value []byte, expiryMillis int64)
-}
-
-// tatsOnly stands in for a sink that knows no strings.
-type tatsOnly struct{ Effects }
-
-func (t tatsOnly) SetString(db int, hash uint64, key, _ []byte, _ int64) { t.Delete(db, hash, key) }
 
 // Attach has a sink told of all changes from now on, after the sinks that are attached already.
 func (e *Engine) Attach(sink Effects) { e.setSinks(append(slices.Clone(e.sinks), sink)) }
@@ -41,18 +30,13 @@ func (e *Engine) Detach(sink Effects) {
 }
 
 func (e *Engine) setSinks(sinks fanOut) {
-	e.sinks, e.stringSinks = sinks, nil
+	e.sinks = sinks
 	for _, sink := range sinks {
 		if leveled, ok := sink.(levelSink); ok {
 			leveled.ReadLevelsFrom(&e.level)
 		}
-		stringSink, ok := sink.(StringEffects)
-		if !ok {
-			stringSink = tatsOnly{sink}
-		}
-		e.stringSinks = append(e.stringSinks, stringSink)
 	}
-	e.skip.chooseOthers(e.stringSinks)
+	e.skip.chooseOthers(e.sinks)
 	switch len(sinks) {
 	case 0:
 		e.effects = nil
@@ -69,6 +53,12 @@ type fanOut []Effects
 func (f fanOut) Set(db int, hash uint64, key []byte, tatNanos int64) {
 	for _, sink := range f {
 		sink.Set(db, hash, key, tatNanos)
+	}
+}
+
+func (f fanOut) SetString(db int, hash uint64, key, value []byte, expiryMillis int64) {
+	for _, sink := range f {
+		sink.SetString(db, hash, key, value, expiryMillis)
 	}
 }
 

@@ -21,6 +21,11 @@ func (f *follower) Set(db int, hash uint64, key []byte, tatNanos int64) {
 	f.Store(Key{DB: db, Hash: hash, Bytes: key}, tatNanos)
 }
 
+func (f *follower) SetString(db int, hash uint64, key, value []byte, expiryMillis int64) {
+	f.told++
+	f.StoreVerbatim(Key{DB: db, Hash: hash, Bytes: key}, value, expiryMillis)
+}
+
 func (f *follower) Delete(db int, hash uint64, key []byte) {
 	f.told++
 	f.Engine.Delete(Key{DB: db, Hash: hash, Bytes: key})
@@ -76,10 +81,11 @@ func TestEffectsAreAllChanges(t *testing.T) {
 // A hoarder applies what it is told to a set of keys, as a Redis replica does: none leaves the set by itself.
 type hoarder [Databases]map[string]bool
 
-func (h *hoarder) Set(db int, _ uint64, key []byte, _ int64) { h[db][string(key)] = true }
-func (h *hoarder) Delete(db int, _ uint64, key []byte)       { delete(h[db], string(key)) }
-func (h *hoarder) Flush(db int)                              { clear(h[db]) }
-func (h *hoarder) Swap(a, b int)                             { h[a], h[b] = h[b], h[a] }
+func (h *hoarder) Set(db int, _ uint64, key []byte, _ int64)          { h[db][string(key)] = true }
+func (h *hoarder) SetString(db int, _ uint64, key, _ []byte, _ int64) { h[db][string(key)] = true }
+func (h *hoarder) Delete(db int, _ uint64, key []byte)                { delete(h[db], string(key)) }
+func (h *hoarder) Flush(db int)                                       { clear(h[db]) }
+func (h *hoarder) Swap(a, b int)                                      { h[a], h[b] = h[b], h[a] }
 
 // TestReclaimedEntriesAreTold: a copy that never expires keys has the engine's entries after every operation, so it is empty once
 // all are dead and swept. Long keys and short ones, in many and in few groups, reach each place that reclaims entries.

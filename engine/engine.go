@@ -45,7 +45,6 @@ type Engine struct {
 	preload   *keyspace.Preload
 	sampler   sampler
 	decisions []gcra.Decision // of the last call of several limits
-	recorder  Effects         // the sink that Record attached
 
 	suffixes policykey.Suffixes
 	review   review
@@ -57,7 +56,6 @@ type Engine struct {
 
 	packedTable int // where Pack continues: twice the database, and 1 more for its strings
 
-	stringSinks   []StringEffects // all sinks, as they are told of strings
 	stringPreload keyspace.Preload
 	besideStrings []Key             // announced, and may be strings
 	preloads      bool              // stringPreload has keys

@@ -19,10 +19,10 @@ import (
 // skipping is the state of SkipShortLived.
 type skipping struct {
 	minTTLNanos int64 // 0: nothing is skipped
-	sink        StringEffects
-	others      []StringEffects // the sinks that are told of everything
-	untilNanos  int64           // no skipped state counts beyond this
-	recent      *recentSkips    // nil until something is skipped
+	sink        Effects
+	others      fanOut       // the sinks that are told of everything
+	untilNanos  int64        // no skipped state counts beyond this
+	recent      *recentSkips // nil until something is skipped
 	slack       slack
 }
 
@@ -30,7 +30,7 @@ type skipping struct {
 // whole again within minTTLNanos. A window whose period is longer than that is never skipped, not even
 // in its last seconds. With 0 the sink is told of everything again, but TellSkipped has to make up for
 // the past. It must be called with a nil sink and 0 when the sink is detached.
-func (e *Engine) SkipShortLived(sink StringEffects, minTTLNanos int64) {
+func (e *Engine) SkipShortLived(sink Effects, minTTLNanos int64) {
 	if sink != e.skip.sink {
 		e.skip = skipping{}
 	}
@@ -47,10 +47,10 @@ func (e *Engine) SkipNothing(do func()) {
 }
 
 // chooseOthers must be called whenever the sinks change.
-func (s *skipping) chooseOthers(sinks []StringEffects) {
+func (s *skipping) chooseOthers(sinks fanOut) {
 	s.others = nil
 	if s.minTTLNanos > 0 || s.slack.share > 0 {
-		s.others = slices.DeleteFunc(slices.Clone(sinks), func(sink StringEffects) bool { return sink == s.sink })
+		s.others = slices.DeleteFunc(slices.Clone(sinks), func(sink Effects) bool { return sink == s.sink })
 	}
 }
 

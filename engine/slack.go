@@ -35,7 +35,7 @@ type slack struct {
 // to a lower one, TellSkipped has to make up for the past.
 func (e *Engine) SetSlack(percent float64) {
 	e.skip.slack.share = uint64(math.Round(percent * billion / 100))
-	e.skip.chooseOthers(e.stringSinks)
+	e.skip.chooseOthers(e.sinks)
 }
 
 // HasSlack reports whether the sink may lack calls because of SetSlack.

@@ -70,7 +70,7 @@ func (e *Engine) writeState(key *Key, entry keyspace.StringEntry, level eviction
 	case gcra.Remove:
 		e.Delete(*key)
 	case gcra.Store:
-		e.storeString(key, entry, e.change.Value, TATValue(e.change.EndNanos).ExpiryMillis, level, e.stringSinks)
+		e.storeString(key, entry, e.change.Value, TATValue(e.change.EndNanos).ExpiryMillis, level, e.sinks)
 	}
 }
 

@@ -102,7 +102,7 @@ func (e *Engine) makeStrings(db int) {
 // storeString stores a value that is not a TAT, and tells the sinks. The entry is what stringEntry
 // returns for the key.
 func (e *Engine) storeString(
-	key *Key, entry keyspace.StringEntry, value []byte, expiryMillis int64, level eviction.Level, sinks []StringEffects,
+	key *Key, entry keyspace.StringEntry, value []byte, expiryMillis int64, level eviction.Level, sinks fanOut,
 ) {
 	wasLive := e.lives(entry)
 	if !entry.Exists() {

@@ -155,5 +155,5 @@ func (e *Engine) StoreVerbatimLeveled(key Key, value []byte, expiryMillis int64,
 	}
 	e.NoteKey(&key)
 	e.recent.Note(key.Hash)
-	e.storeString(&key, e.stringEntry(&key), value, expiryMillis, level, e.stringSinks)
+	e.storeString(&key, e.stringEntry(&key), value, expiryMillis, level, e.sinks)
 }

@@ -138,11 +138,12 @@ func (m *mirror) SetString(db int, _ uint64, key, value []byte, expiryMillis int
 
 func TestEffectsCoverBothTables(t *testing.T) {
 	random, e := rand.New(rand.NewPCG(1, 1)), atMidday()
-	m, tats := &mirror{t: t, of: e}, &follower{Engine: New(e.hasher)}
+	m, copied := &mirror{t: t, of: e}, &follower{Engine: New(e.hasher)}
 	m.Flush(0)
 	m.Flush(1)
 	e.Attach(m)
-	e.Attach(tats)
+	e.Attach(copied)
+	copied.Advance(e.Now())
 	e.TellReclaimed(func(db int, key []byte) { m.Delete(db, 0, key) })
 	steps := 60_000
 	if invariants.Enabled {
@@ -166,7 +167,7 @@ func TestEffectsCoverBothTables(t *testing.T) {
 			_, _ = e.Release(&key, key.Bytes)
 		case r < 9900:
 			e.Advance(e.Now() + random.Int64N(3*nanosPerMilli))
-			tats.Advance(e.Now())
+			copied.Advance(e.Now())
 		case r < 9930:
 			e.Pack()
 		case r < 9990:
@@ -179,14 +180,14 @@ func TestEffectsCoverBothTables(t *testing.T) {
 			e.Flush(key.DB)
 		}
 		if step%(steps/20) == 0 {
-			m.compare(tats.Engine)
+			m.compare(copied.Engine)
 		}
 	}
 }
 
-func (m *mirror) compare(tats *Engine) {
+func (m *mirror) compare(copied *Engine) {
 	m.t.Helper()
-	var digest, digestOfTATs uint64
+	var digest uint64
 	for db, values := range m.values {
 		lasting := 0
 		for key, v := range values {
@@ -194,17 +195,15 @@ func (m *mirror) compare(tats *Engine) {
 				lasting++
 			}
 			if v.endNanos() > m.of.Now() {
-				if digest ^= DigestOfValue(db, []byte(key), v); v.IsTAT() {
-					digestOfTATs ^= DigestOf(db, []byte(key), v.TATNanos)
-				}
+				digest ^= DigestOfValue(db, []byte(key), v)
 			}
 		}
 		if _, got := m.of.Strings(db); got != lasting || m.of.Len(db) != len(values) {
 			m.t.Fatalf("database %d has %d entries, %d lasting; its mirror %d, %d", db, m.of.Len(db), got, len(values), lasting)
 		}
 	}
-	if m.of.Digest() != digest || tats.Digest() != digestOfTATs {
-		m.t.Fatalf("a sink has other values; that of TATs alone: %t", tats.Digest() != digestOfTATs)
+	if m.of.Digest() != digest || copied.Digest() != digest {
+		m.t.Fatalf("the engine has the digest %x and its follower %x, want the mirror's %x", m.of.Digest(), copied.Digest(), digest)
 	}
 }
 

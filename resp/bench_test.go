@@ -154,23 +154,24 @@ func TestNothingIsAllocated(t *testing.T) {
 	}
 }
 
-// BenchmarkNextThrottle is the short way of a call, next to Next and the parsing of the integers.
-func BenchmarkNextThrottle(b *testing.B) {
+// BenchmarkShortCall is the short way of a call, next to Next and the parsing of the integers.
+func BenchmarkShortCall(b *testing.B) {
 	const depth = 128
 	input := pipeline(depth)
 	room := slices.Grow(input, 16)
 	parser := Parser{Limits: DefaultLimits()}
 	var sum int64
-	var integers [4]int64
 	b.Run("impl=short", func(b *testing.B) {
+		var limit ShortLimit
 		for b.Loop() {
 			for buf := room; len(buf) > 0; {
-				_, n := parser.NextThrottle(buf, &integers)
+				_, arguments, head := parser.NextShortCall(buf)
+				n := limit.Parse(buf[head:], arguments)
 				if n == 0 {
 					b.Fatal("not taken")
 				}
-				sum += integers[0] + integers[3]
-				buf = buf[n:]
+				sum += limit.Integers[0] + limit.Integers[3]
+				buf = buf[head+n:]
 			}
 		}
 		b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/depth, "ns/command")

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 var (
@@ -136,9 +138,66 @@ func TestShortCallForms(t *testing.T) {
 	}
 }
 
+// The short path takes keys and lists of limits up to its bounds, and no header that is written in an unusual way.
+func TestShortCallBounds(t *testing.T) {
+	withKey := func(length int) string { return multibulk("CL.THROTTLE " + strings.Repeat("k", length) + " 1 2 3") }
+	withLimits := func(count int) string { return multibulk("CL.MTHROTTLE " + strings.Repeat("k 1 2 3 4 ", count)) }
+	edited := func(old, new string) string { return strings.Replace(withKey(1), old, new, 1) }
+	for input, isTaken := range map[string]bool{
+		withKey(99):                                    true,
+		withKey(100):                                   true,
+		withKey(maxShortKey):                           true,
+		withKey(maxShortKey + 1):                       false,
+		withLimits(19):                                 true,
+		withLimits(20):                                 false,
+		withKey(1) + withKey(2):                        true,
+		"\r\n" + withKey(1):                            false,
+		"CL.THROTTLE k 1 2 3\r\n":                      false,
+		edited("$1\r\nk", "$0\r\n"):                    true,
+		edited("$1\r\nk", "$6\r\n\r\n$1\r\n"):          true,
+		edited("$1\r\nk", "$01\r\nk"):                  false,
+		edited("$1\r\n3", "$0\r\n"):                    false,
+		edited("k\r\n", "k\rx"):                        true, // Next does not look at what ends an argument
+		strings.Replace(withKey(99), "$99", "$099", 1): false,
+	} {
+		if _, n := takeShort([]byte(input), new(ShortLimit)); (n > 0) != isTaken {
+			t.Errorf("%.80q: %d bytes taken, want the call taken: %v", input, n, isTaken)
+		}
+		checkShort(t, []byte(input), new(ShortLimit))
+	}
+}
+
+// A command that has begun, and limits that not every short call keeps, are for Next.
+func TestShortCallStandsBack(t *testing.T) {
+	for _, text := range usualCalls {
+		call := []byte(multibulk(text))
+		begun := Parser{Limits: DefaultLimits()}
+		if _, _, err := begun.Next(call[:10], nil); err != ErrIncomplete {
+			t.Fatal(err)
+		}
+		for name, parser := range map[string]*Parser{
+			"begun":           &begun,
+			"unauthenticated": {Limits: UnauthenticatedLimits()},
+			"few arguments":   {Limits: Limits{MaxArgs: 5, MaxBulkBytes: DefaultMaxBulkBytes}},
+			"short arguments": {Limits: Limits{MaxArgs: DefaultMaxArgs, MaxBulkBytes: maxShortKey - 1}},
+		} {
+			if _, _, n := parser.NextShortCall(call); n != 0 {
+				t.Errorf("%s: took %d bytes of %s, want none", name, n, text)
+			}
+		}
+	}
+}
+
 // A call is taken as Next does, or left, whatever byte of it is changed and wherever it is cut. That
 // holds for a new ShortLimit and for one that has just parsed nearly the same call.
 func TestShortCallsAgreeWithNext(t *testing.T) {
+	changes := []byte("\x00\n\r\x0e\x17 $*+,-./0123456789:WwPM\x80\xb0\xff")
+	if testenv.All() {
+		changes = make([]byte, 256)
+		for i := range changes {
+			changes[i] = byte(i)
+		}
+	}
 	used := ShortLimit{TakesPeriodName: true}
 	for _, call := range slices.Concat(usualCalls, calendarCalls, unusualCalls) {
 		input := []byte(multibulk(call))
@@ -149,7 +208,7 @@ func TestShortCallsAgreeWithNext(t *testing.T) {
 		}
 		for i := range input {
 			check(input[:i])
-			for _, change := range []byte("\x00\n\r\x0e\x17 $*+,-./0123456789:WwPM\x80\xb0\xff") {
+			for _, change := range changes {
 				changed := bytes.Clone(input)
 				changed[i] = change
 				check(changed)

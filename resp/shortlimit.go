@@ -41,8 +41,7 @@ type ShortLimit struct {
 	TakesPeriodName bool
 	PeriodName      []byte
 
-	extended  bool // an argument has more than unsigned digits, or more than wordDigits of them
-	arguments int  // 0: the fields are not those of text
+	arguments int // 0: the fields are not those of text
 	textBytes int
 	text      [4*len("$16\r\n\r\n") + 3*maxShortDigits + maxPeriodName]byte // the arguments after the key
 	name      [maxPeriodName]byte                                           // the memory of PeriodName
@@ -83,7 +82,7 @@ func (l *ShortLimit) Parse(buf []byte, arguments int) (n int) {
 
 // parseIntegers parses the arguments after the key, which begin at n, and returns where they end, or 0.
 func (l *ShortLimit) parseIntegers(room []byte, n int, integers []int64) (end int) {
-	l.Window, l.PeriodName, l.extended, l.Integers[3] = 0, nil, false, 1
+	l.Window, l.PeriodName, l.Integers[3] = 0, nil, 1
 	for i := range integers {
 		if len(room)-n < len(shortInteger{}) {
 			return 0
@@ -115,7 +114,6 @@ type shortInteger [len("$8\r\n12345678\r\n")]byte
 // parseExtended parses the i-th argument after the key if it has a sign, has 9 to 16 characters or
 // names a window or a period. room is at least as long as a shortInteger. It returns the number of bytes, or 0.
 func (l *ShortLimit) parseExtended(room []byte, i int) (n int) {
-	l.extended = true
 	length, body := shortHeader(binary.LittleEndian.Uint32(room))
 	n = body + length + len("\r\n")
 	if i == 2 && l.Window != 0 && l.TakesPeriodName && uint(length-1) < maxPeriodName && n <= len(room) && room[body]|('a'-'A')-'a' < 26 {

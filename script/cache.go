@@ -42,7 +42,7 @@ type cache struct {
 
 	pinned      *list.List // the others, in the same order
 	pinnedBytes int
-	nominated   map[*Program]bool // some of requests: see hook.Nominate
+	nominated   map[*Program]bool // some of requests: see Nominate
 
 	maxCacheBytes int          // of all programs, without their code
 	maxBodyBytes  atomic.Int64 // of one

@@ -3,6 +3,7 @@ package script
 import (
 	"container/list"
 	"crypto/sha1"
+	"slices"
 
 	"github.com/cellserver/cellserver/internal/scriptlog"
 )
@@ -43,9 +44,64 @@ func (c *cache) Unpin(sha string) {
 	}
 }
 
+// Nominate marks a script that is not pinned for Nominated. The mark ends when the script is pinned or forgotten.
+func (c *cache) Nominate(p *Program) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p = c.byName[p.name]; p != nil && p.queue == c.requests {
+		c.nominated[p] = true
+	}
+}
+
+// Nominated returns the texts of the marked scripts and removes the marks. If they cannot all be pinned, it
+// returns the most recently requested ones that can. Those come last.
+func (c *cache) Nominated() (texts []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	room := c.maxPinnedBytes()
+	for e := c.requests.Front(); e != nil && len(texts) < len(c.nominated); e = e.Next() {
+		if p := e.Value.(*Program); c.nominated[p] {
+			if room -= programBytes + len(p.body); room < 0 && len(texts) > 0 {
+				break
+			}
+			texts = append(texts, p.body)
+		}
+	}
+	clear(c.nominated)
+	slices.Reverse(texts)
+	return texts
+}
+
+// Fitting returns as many of the texts as can be pinned without unpinning a script.
+func (c *cache) Fitting(texts []string) (fitting []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	room := c.maxPinnedBytes() - c.pinnedBytes
+	for _, text := range texts {
+		needed := programBytes + len(text)
+		if p := c.byBody[text]; p != nil && p.queue == c.pinned {
+			needed = 0
+		}
+		if needed <= room {
+			room, fitting = room-needed, append(fitting, text)
+		}
+	}
+	return fitting
+}
+
+// EachPinned calls visit for the pinned scripts, the least recently requested first. visit must not use the cache.
+func (c *cache) EachPinned(visit func(name [sha1.Size]byte, text string)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for e := c.pinned.Back(); e != nil; e = e.Prev() {
+		p := e.Value.(*Program)
+		visit(p.name, p.body)
+	}
+}
+
 // Pinned returns the bodies of the pinned scripts, the least recently requested first.
 func (c *cache) Pinned() (bodies []string) {
-	hook{c}.EachPinned(func(_ [sha1.Size]byte, body string) { bodies = append(bodies, body) })
+	c.EachPinned(func(_ [sha1.Size]byte, body string) { bodies = append(bodies, body) })
 	return bodies
 }
 

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/respclient"
@@ -74,6 +75,10 @@ func (h proxyHost) Call(words [][]byte, version int) []byte {
 }
 
 func (h proxyHost) Yield() {}
+
+func (h proxyHost) Uptime() time.Duration { return 0 }
+
+func (h proxyHost) Raised() {}
 
 func (h proxyHost) CheckACL(words [][]byte) (allowed, known bool) {
 	known = string(words[0]) != "nosuch"

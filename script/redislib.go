@@ -189,7 +189,7 @@ func (r *Runtime) setresp(L *lua.LState) int {
 	return 0
 }
 
-// setReplication checks its argument and passes it to a host that wants it.
+// setReplication only checks its argument, because the server logs and replicates all of a script's changes.
 func (r *Runtime) setReplication(L *lua.LState) int {
 	if L.GetTop() != 1 {
 		return failed(L, "ERR redis.set_repl() requires two arguments.", true)
@@ -199,9 +199,6 @@ func (r *Runtime) setReplication(L *lua.LState) int {
 	if flags&^(replAOF|replReplica) != 0 {
 		return failed(L, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.", true)
 	}
-	if setter, ok := r.host.(ReplicationSetter); ok {
-		setter.SetReplication(flags)
-	}
 	return 0
 }
 
@@ -210,12 +207,7 @@ func (r *Runtime) checkACL(L *lua.LState) int {
 	if problem != "" {
 		return failed(L, problem, true)
 	}
-	checker, ok := r.host.(ACLChecker)
-	if !ok {
-		L.Push(lua.LTrue)
-		return 1
-	}
-	allowed, known := checker.CheckACL(words)
+	allowed, known := r.host.CheckACL(words)
 	if !known {
 		return failed(L, "ERR Invalid command passed to redis.acl_check_cmd()", true)
 	}

@@ -54,9 +54,7 @@ func (r *Runtime) Run(p *Program, keys, args [][]byte, host Host, w *resp.Writer
 		failure.text, failure.at = "ERR "+stopped.Error(), cmp.Or(failure.at, firstLine)
 	}
 	if failure.text != "" {
-		if listener, ok := host.(raiseListener); ok {
-			listener.Raised()
-		}
+		host.Raised()
 		w.Buf = w.Buf[:start]
 		w.Error(failure.text + " script: " + p.SHA() + ", on " + failure.at + ".")
 	}
@@ -71,9 +69,6 @@ func (r *Runtime) Run(p *Program, keys, args [][]byte, host Host, w *resp.Writer
 	}
 	return owes
 }
-
-// A raiseListener is a Host that tells an error that ends a script from one that the script returns.
-type raiseListener interface{ Raised() }
 
 // failure is how a run ended, if not well.
 type failure struct {

@@ -1,6 +1,9 @@
 package script
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // Host runs the commands of a running script. It may use words and the reply only until it returns or is called again.
 type Host interface {
@@ -14,12 +17,13 @@ type Host interface {
 	// microseconds at first, and again after each 20 or so. The host must not use the runtime meanwhile, except for Kill, Stop,
 	// Committed and the cached scripts.
 	Yield()
-}
-
-// ACLChecker is what a Host may implement for redis.acl_check_cmd.
-type ACLChecker interface {
 	// CheckACL tells whether the user of the script may run a command; known is false if there is no such command.
 	CheckACL(words [][]byte) (allowed, known bool)
+	// Uptime returns the time since the server started, for os.clock. Redis gives its CPU time instead. Only
+	// differences within a script mean anything, and those are alike, since a script never waits.
+	Uptime() time.Duration
+	// Raised says that the script has ended with an error, as opposed to returning one.
+	Raised()
 }
 
 // The levels of redis.log.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/resp"
@@ -12,8 +13,9 @@ import (
 
 // echoHost answers every command with its words, and keeps what is logged.
 type echoHost struct {
-	reply []byte // instead of the words
-	log   []string
+	reply  []byte // instead of the words
+	log    []string
+	raised int
 }
 
 func (h *echoHost) Call(words [][]byte, _ int) []byte {
@@ -32,7 +34,30 @@ func (h *echoHost) Log(_ int, message string) { h.log = append(h.log, message) }
 
 func (h *echoHost) Yield() {}
 
+func (h *echoHost) CheckACL([][]byte) (allowed, known bool) { return true, true }
+
+func (h *echoHost) Uptime() time.Duration { return 1500 * time.Millisecond }
+
+func (h *echoHost) Raised() { h.raised++ }
+
 func run(r *Runtime, body string) string { return string(eval(r, body, 2, &echoHost{})) }
+
+// The host hears of an error that ends a script, but not of one that the script returns or catches.
+func TestHostHearsOfRaisedErrors(t *testing.T) {
+	r := New(Options{})
+	for body, want := range map[string]int{"error('x')": 1, "return redis.error_reply('x')": 0, "pcall(error, 'x')": 0} {
+		var host echoHost
+		if eval(r, body, 2, &host); host.raised != want {
+			t.Errorf("%s: Raised was called %d times, want %d", body, host.raised, want)
+		}
+	}
+}
+
+func TestClockIsTheHostsUptime(t *testing.T) {
+	if got, want := run(New(Options{}), "return tostring(os.clock())"), "$3\r\n1.5\r\n"; got != want {
+		t.Errorf("os.clock() = %q, want %q", got, want)
+	}
+}
 
 func TestCache(t *testing.T) {
 	r := New(Options{})

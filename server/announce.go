@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/internal/cgroup"
+	"github.com/cellserver/cellserver/internal/version"
 	"github.com/cellserver/cellserver/server/internal/durability"
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/server/internal/process"
@@ -22,7 +23,7 @@ import (
 func (s *Server) tellStart(config *Config) {
 	revision, dirty, _ := identity.Build()
 	s.log.Warning("cellserver %s, Redis version=%s, bits=%d, commit=%s, modified=%d, pid=%d, just started",
-		Version, identity.RedisVersion, strconv.IntSize, revision, dirty, os.Getpid())
+		version.Number, identity.RedisVersion, strconv.IntSize, revision, dirty, os.Getpid())
 	if len(config.Origins) == 0 {
 		s.log.Warning("Warning: no config file specified, using the default config. In order to specify a config file use cellserver /path/to/redis.conf")
 	} else {
@@ -92,7 +93,7 @@ func (s *Server) tellReady() {
 	for _, kind := range kinds {
 		serves = append(serves, kind+" "+strings.Join(addresses[kind], " "))
 	}
-	s.log.Notice("cellserver %s serves %s (shards: %d)", Version, strings.Join(serves, ", "), len(s.loops))
+	s.log.Notice("cellserver %s serves %s (shards: %d)", version.Number, strings.Join(serves, ", "), len(s.loops))
 	if len(addresses["tcp"])+len(addresses["tls"]) > 0 {
 		s.log.Notice("Ready to accept connections")
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/resp"
 )
@@ -330,7 +331,7 @@ func TestACLFile(t *testing.T) {
 		{"ACL LOAD", "OK"},
 		{"ACL USERS", `["changed" "default" "new" "same"]`},
 	}.run(t, admin)
-	config := DefaultConfig()
+	config := config.Default()
 	config.ACLFile = filepath.Join(t.TempDir(), "missing")
 	if _, err := newOn(machineOf(t, "127.0.0.1"), config); err == nil || !strings.Contains(err.Error(), "Error loading ACLs, opening file '"+config.ACLFile) {
 		t.Error(err)

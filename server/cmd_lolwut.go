@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 
+	"github.com/cellserver/cellserver/internal/version"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/identity"
@@ -18,7 +19,7 @@ func lolwut(_ *loop, _ *session, args [][]byte, w *resp.Writer) {
 			return
 		}
 	}
-	w.Verbatim("txt", drawBucket(rand.IntN)+fmt.Sprintf("cellserver ver. %s, as Redis ver. %s\n", Version, identity.RedisVersion))
+	w.Verbatim("txt", drawBucket(rand.IntN)+fmt.Sprintf("cellserver ver. %s, as Redis ver. %s\n", version.Number, identity.RedisVersion))
 }
 
 // drawBucket draws a bucket's level over time: the bucket gains a token with every column, calls take some at random, and a

@@ -10,9 +10,6 @@ import (
 	"github.com/cellserver/cellserver/server/internal/peer"
 )
 
-// Version is this server's own version.
-const Version = version.Number
-
 // Config is the configuration that a server starts with and that CONFIG SET changes.
 type Config = config.Config
 
@@ -20,11 +17,8 @@ type Config = config.Config
 // take the first number with dots, so our own version comes last.
 func VersionLine() string {
 	revision, dirty, id := identity.Build()
-	return fmt.Sprintf("Redis server v=%s sha=%s:%d malloc=go bits=%d build=%x cellserver=%s", identity.RedisVersion, revision, dirty, strconv.IntSize, id, Version)
+	return fmt.Sprintf("Redis server v=%s sha=%s:%d malloc=go bits=%d build=%x cellserver=%s", identity.RedisVersion, revision, dirty, strconv.IntSize, id, version.Number)
 }
-
-// DefaultConfig returns the configuration of a server without any settings. New adds the default AOF to it.
-func DefaultConfig() Config { return config.Default() }
 
 // Ping asks the server that a configuration starts on this machine whether it is well: nil means that it serves. It takes the cheapest
 // way in, a Unix socket before TCP before TLS, and logs in with the password, "" for none. A server that wants one then is well too:

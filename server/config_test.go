@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 )
@@ -19,7 +20,7 @@ import (
 // TestConfigCommands has the replies of redis-server 7.0.15.
 func TestConfigCommands(t *testing.T) {
 	parallel(t)
-	if bind := DefaultConfig().Bind; strings.Join(bind, " ") != "127.0.0.1 -::1" {
+	if bind := config.Default().Bind; strings.Join(bind, " ") != "127.0.0.1 -::1" {
 		t.Error(bind)
 	}
 	s := startServer(t, nil)
@@ -221,7 +222,7 @@ func TestRenameCommandErrors(t *testing.T) {
 		{"rename-command GET x" + strings.Repeat("x", command.MaxNameBytes), "A command's name has at most 128 bytes"},
 	}
 	for _, row := range faults {
-		broken := DefaultConfig()
+		broken := config.Default()
 		broken.Bind, broken.Port = []string{"127.0.0.1"}, testenv.FreePort(t)
 		readLines(t, &broken, row.line)
 		_, err := newOn(machineOf(t, "127.0.0.1"), broken)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -23,7 +24,7 @@ func TestDatabasesOutlastFaults(t *testing.T) {
 	testenv.DefaultCases(t, "AOF")
 	for name, configure := range map[string]func(*Config){
 		"AOF":       nil,
-		"snapshots": func(c *Config) { setAOF(c, false); c.Save = DefaultConfig().Save },
+		"snapshots": func(c *Config) { setAOF(c, false); c.Save = config.Default().Save },
 	} {
 		onTestCluster(t, name, 3, configure, func(t *testing.T, c *testCluster) {
 			calls := 0

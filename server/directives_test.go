@@ -87,7 +87,7 @@ func TestRenameAbsentCommand(t *testing.T) {
 		{"rename-command SPOP x" + strings.Repeat("x", command.MaxNameBytes), "A command's name has at most 128 bytes", 0},
 	}
 	for _, row := range rows {
-		c := DefaultConfig()
+		c := config.Default()
 		readLines(t, &c, row.lines)
 		commands := newOperations(&c)
 		r := cmdinfo.NewRenamer(commands.names, newACL(commands).Catalogue().Absent())

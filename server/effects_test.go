@@ -17,6 +17,10 @@ func (f follower) Set(db int, hash uint64, key []byte, tatNanos int64) {
 	f.Store(engine.Key{DB: db, Hash: hash, Bytes: key}, tatNanos)
 }
 
+func (f follower) SetString(db int, hash uint64, key, value []byte, expiryMillis int64) {
+	f.StoreVerbatim(engine.Key{DB: db, Hash: hash, Bytes: key}, value, expiryMillis)
+}
+
 func (f follower) Delete(db int, hash uint64, key []byte) {
 	f.Engine.Delete(engine.Key{DB: db, Hash: hash, Bytes: key})
 }

@@ -80,6 +80,9 @@ func (m *evictionModel) Set(_ int, _ uint64, key []byte, tatNanos int64) {
 	m.isTouched = m.isTouched || m.watched[string(key)]
 }
 
+// SetString is part of engine.Effects. The model has only TATs.
+func (m *evictionModel) SetString(int, uint64, []byte, []byte, int64) { panic("not used") }
+
 // Delete is part of engine.Effects.
 func (m *evictionModel) Delete(_ int, _ uint64, key []byte) {
 	delete(m.told, string(key))

@@ -11,13 +11,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/boottime"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/server/internal/process"
-	"github.com/cellserver/cellserver/server/internal/testhook"
 )
 
 // patience is how long a test waits for what must come.
@@ -85,7 +85,7 @@ func startFrozenServer(t testing.TB, at time.Time, configure func(*Config)) *Ser
 func isFrozen(s *Server) bool { return time.Since(time.Unix(0, s.clock.Now())) > 12*time.Hour }
 
 // setTime moves the time of a frozen server forward.
-func setTime(s *Server, at time.Time) { testhook.Of(s).SetTime(at) }
+func setTime(s *Server, at time.Time) { s.TestHooks().SetTime(at) }
 
 // newServer makes a server on a free port of loopback.
 func newServer(t testing.TB, configure func(*Config)) *Server {
@@ -95,7 +95,7 @@ func newServer(t testing.TB, configure func(*Config)) *Server {
 
 func newServerOn(t testing.TB, disk vfs.FS, configure func(*Config)) *Server {
 	t.Helper()
-	config := DefaultConfig()
+	config := config.Default()
 	config.Bind = []string{"127.0.0.1"}
 	config.Port = testenv.FreePort(t)
 	config.Dir = t.TempDir()

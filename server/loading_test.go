@@ -205,7 +205,7 @@ func TestWhatIsLeftOutIsKept(t *testing.T) {
 			setAOF(c, isLog)
 			c.Dir, c.LogFile, c.LimitsOnly = dir, filepath.Join(dir, "log"), limitsOnly
 		}
-		strict := DefaultConfig()
+		strict := config.Default()
 		configure(&strict)
 		strict.StrictLoad = true
 		if err := startFails(t, strict); !strings.Contains(err.Error(), path) && !strings.Contains(err.Error(), manifest) || !strings.Contains(err.Error(), c.named) {
@@ -270,7 +270,7 @@ func TestLogOfRenamedCommands(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, "appendonly.aof"), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		configuration := DefaultConfig()
+		configuration := config.Default()
 		if err := configuration.Load([]string{"-"}, strings.NewReader(renames)); err != nil {
 			t.Fatal(err)
 		}
@@ -372,7 +372,7 @@ func TestImpossibleClockStopsTheStart(t *testing.T) {
 	if err := errors.Join(w.Write(0, persistence.AppendEntry(nil, []byte("k"), tat)), w.Close(), os.WriteFile(filepath.Join(dir, "dump.rdb"), file.Bytes(), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	configuration := DefaultConfig()
+	configuration := config.Default()
 	configuration.Dir = dir
 	if err := startFails(t, configuration); !strings.Contains(err.Error(), "no clock can show. Start with accept-machine-clock yes") {
 		t.Error(err)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -97,7 +98,7 @@ func TestConfigSetWithoutEffect(t *testing.T) {
 // TestFailedStartIsLogged: what keeps a server from starting is in its log, in a line, and names a file once.
 func TestFailedStartIsLogged(t *testing.T) {
 	parallel(t)
-	c := DefaultConfig()
+	c := config.Default()
 	c.Dir, c.LogFile, c.Bind, c.Port = t.TempDir(), "cell.log", []string{"127.0.0.1"}, testenv.FreePort(t)
 	snapshot := filepath.Join(c.Dir, "dump.rdb")
 	if err := os.WriteFile(snapshot, nil, 0o600); err != nil {

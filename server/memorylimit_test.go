@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/cgroup"
 	"github.com/cellserver/cellserver/internal/slab"
 	"github.com/cellserver/cellserver/internal/testenv"
@@ -43,7 +44,7 @@ func (f *fakeContainer) HeldBytes() int64 {
 // newServerInContainer makes a server that looks at the whole process's memory, so its test must not run in parallel.
 func newServerInContainer(t *testing.T, limit int64, configure func(*Config)) (*Server, *fakeContainer) {
 	t.Helper()
-	config := DefaultConfig()
+	config := config.Default()
 	config.Bind, config.Port, config.Dir = []string{"127.0.0.1"}, testenv.FreePort(t), t.TempDir()
 	if configure != nil {
 		configure(&config)

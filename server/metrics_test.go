@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/version"
 )
 
 // withMetrics opens the metrics port on loopback.
@@ -74,7 +75,7 @@ func TestMetrics(t *testing.T) {
 		`cellserver_connections 1`,
 		`cellserver_ready 1`,
 		`cellserver_role{role="master"} 1`,
-		`cellserver_build_info{version="` + Version + `"} 1`,
+		`cellserver_build_info{version="` + version.Number + `"} 1`,
 	} {
 		if !strings.Contains(text, "\n"+want+"\n") {
 			t.Errorf("no %s", want)

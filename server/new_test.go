@@ -8,12 +8,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
 // TestFailedStartFreesPorts: a program can call New again once it has removed the obstacle.
 func TestFailedStartFreesPorts(t *testing.T) {
-	c := DefaultConfig()
+	c := config.Default()
 	c.Bind, c.Port, c.Dir = []string{"127.0.0.1"}, testenv.FreePort(t), t.TempDir()
 	inCluster(&c)
 	withMetrics(t)(&c)

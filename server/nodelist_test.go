@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -111,7 +112,7 @@ func TestListedNodeWithKeysStopsTheFounding(t *testing.T) {
 }
 
 func TestNodeMustBeListed(t *testing.T) {
-	c := DefaultConfig()
+	c := config.Default()
 	c.Bind, c.Port, c.Dir = []string{"127.0.0.1"}, testenv.FreePort(t), t.TempDir()
 	c.ClusterEnabled, c.ClusterNodes = true, fmt.Sprint("localhost:", c.Port)
 	if _, err := newOn(machineOf(t, "127.0.0.1"), c); !strings.Contains(fmt.Sprint(err), "cluster-nodes lacks this node") {

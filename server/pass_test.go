@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/netio"
 	"github.com/cellserver/cellserver/server/internal/clock"
@@ -59,7 +60,7 @@ func newScriptedLoop(t testing.TB, connections, depth, keys int) (*loop, []*conn
 
 // newLoopOfCalls is newScriptedLoop for calls of any kind.
 func newLoopOfCalls(t testing.TB, connections, depth, keys int, call func(key int) []string) (*loop, []*conn) {
-	config := DefaultConfig()
+	config := config.Default()
 	config.Bind, config.Port, config.Shards, config.IO = []string{"127.0.0.1"}, testenv.FreePort(t), 1, netio.Goroutines
 	config.Dir = t.TempDir()
 	s, err := newOn(machineOf(t, "127.0.0.1"), config)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/acl"
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/server/internal/aclcmd"
 )
 
@@ -44,7 +45,7 @@ func (p *passwordSetup) load(c *Config) error {
 
 // check is cellserver check --config.
 func (p *passwordSetup) check() error {
-	c := DefaultConfig()
+	c := config.Default()
 	if err := p.load(&c); err != nil {
 		return err
 	}
@@ -138,7 +139,7 @@ func TestConfiguredPasswordsHaveEffect(t *testing.T) {
 			}
 			continue
 		}
-		c := DefaultConfig()
+		c := config.Default()
 		c.Dir, c.Port = t.TempDir(), 0
 		started := p.load(&c)
 		if started == nil {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -224,7 +225,7 @@ func TestFaultyPolicyFileStopsAStart(t *testing.T) {
 		"cannot read the policy file": func(c *Config) { c.PolicyFile = "missing.conf" },
 		"not a regular file":          func(c *Config) { c.PolicyFile = c.Dir },
 	} {
-		config := DefaultConfig()
+		config := config.Default()
 		config.Dir, config.Port = t.TempDir(), 0
 		configure(&config)
 		if _, err := newOn(machineOf(t, "127.0.0.1"), config); err == nil || !strings.Contains(err.Error(), want) {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/server/internal/fakenet"
@@ -79,7 +80,7 @@ func newTestCluster(t *testing.T, size int, configure func(*Config)) *testCluste
 		c.nodes, list = append(c.nodes, n), append(list, n.name+":6379")
 	}
 	for _, n := range c.nodes {
-		n.config = DefaultConfig()
+		n.config = config.Default()
 		f := &n.config
 		f.Bind, f.Dir, f.LogFile, f.Shards = []string{n.ip}, t.TempDir(), "log", 2
 		f.TurnOnDefaultAOF()

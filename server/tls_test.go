@@ -200,6 +200,23 @@ func TestTLSProtocols(t *testing.T) {
 	}
 }
 
+// TestReloadReadsRenewedCertificate: a renewal replaces the files, and keeps their names.
+func TestReloadReadsRenewedCertificate(t *testing.T) {
+	parallel(t)
+	a := newAuthority(t)
+	a.sign("server", a.cert)
+	s := startTLS(t, nil, a.options("server", "no"))
+	renewed, _ := a.sign("server", a.cert)
+	s.Reload()
+	_, conn, err := a.dialTLS(s, "", 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !conn.ConnectionState().PeerCertificates[0].Equal(renewed) {
+		t.Error("the old certificate is still in use")
+	}
+}
+
 // TestTLSReload: new connections get the new certificate, old ones go on, and a bad file changes nothing.
 func TestTLSReload(t *testing.T) {
 	parallel(t)

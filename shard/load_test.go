@@ -14,8 +14,8 @@ import (
 
 var (
 	_ persistence.StringSink = (*Sink)(nil)
-	_ engine.StringEffects   = (*persistence.ShardLog)(nil)
-	_ engine.StringEffects   = (*replication.Feed)(nil)
+	_ engine.Effects         = (*persistence.ShardLog)(nil)
+	_ engine.Effects         = (*replication.Feed)(nil)
 )
 
 func TestFilesAndEngineAgreeOnLimits(t *testing.T) {

@@ -133,10 +133,11 @@ type teller struct {
 	told  *[]string
 }
 
-func (teller) Set(int, uint64, []byte, int64) {}
-func (teller) Delete(int, uint64, []byte)     {}
-func (s teller) Flush(db int)                 { *s.told = append(*s.told, fmt.Sprint(s.shard, " flush ", db)) }
-func (s teller) Swap(a, b int)                { *s.told = append(*s.told, fmt.Sprint(s.shard, " swap ", a, b)) }
+func (teller) Set(int, uint64, []byte, int64)               {}
+func (teller) SetString(int, uint64, []byte, []byte, int64) {}
+func (teller) Delete(int, uint64, []byte)                   {}
+func (s teller) Flush(db int)                               { *s.told = append(*s.told, fmt.Sprint(s.shard, " flush ", db)) }
+func (s teller) Swap(a, b int)                              { *s.told = append(*s.told, fmt.Sprint(s.shard, " swap ", a, b)) }
 
 // TestTheFirstShardIsToldLast, as the log needs it.
 func TestTheFirstShardIsToldLast(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/bench/internal/loadgen"
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/server"
@@ -58,7 +59,7 @@ func TestBadFlags(t *testing.T) {
 // startServer returns the address of a server that has finished loading.
 func startServer(t *testing.T) string {
 	testenv.AvoidMidnight(t)
-	config := server.DefaultConfig()
+	config := config.Default()
 	config.LogFile = testenv.LogFile(t)
 	config.Bind, config.Port, config.Dir, config.Save = []string{"127.0.0.1"}, testenv.FreePort(t), t.TempDir(), nil
 	check, _ := loadgen.FormNamed("check")

@@ -17,7 +17,6 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/top"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/usage"
 	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/server"
 )
 
 // commands has what the program does instead of serving, in the order of the help.
@@ -43,7 +42,7 @@ func namesConfigFile(args []string) bool {
 	if err != nil || !file.Mode().IsRegular() || slices.Contains(reservedNames, args[0]) || file.Size() == 0 && len(args) == 1 {
 		return false
 	}
-	settings := server.DefaultConfig()
+	settings := config.Default()
 	if err = settings.Load(args, strings.NewReader("")); err != nil && file.Size() > 0 {
 		fmt.Fprintf(os.Stderr, "cellserver: running the command; for the configuration file, write ./%s\n", args[0])
 	}

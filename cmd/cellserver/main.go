@@ -74,7 +74,7 @@ func newServer(args []string) (*server.Server, error) {
 
 // configure returns the valid configuration that load reads from the arguments.
 func configure(load func(*config.Config, []string, io.Reader) error, args []string) (config.Config, error) {
-	settings := server.DefaultConfig()
+	settings := config.Default()
 	if err := load(&settings, args, os.Stdin); err != nil {
 		return settings, err
 	}

@@ -18,6 +18,3 @@
 // The server does not know how much a key has spent if it came from SET, from Redis or from a
 // slot's move, until its next charge. Within its group, such a key is kept like one that is half spent.
 package eviction
-
-// History holds nothing. It exists because a released method of package engine names it.
-type History struct{}

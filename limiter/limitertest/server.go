@@ -14,6 +14,7 @@ import (
 
 	"github.com/redis/rueidis"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/limiter"
 	"github.com/cellserver/cellserver/limiter/internal/testwatch"
 	"github.com/cellserver/cellserver/server"
@@ -83,7 +84,7 @@ func Start(t testing.TB, policyFile string) *Server {
 }
 
 func listen(dir, policyFile string) (running *server.Server, address string, err error) {
-	config := server.DefaultConfig()
+	config := config.Default()
 	config.Bind, config.Shards, config.Dir, config.Save, config.LogLevel = []string{"127.0.0.1"}, 1, dir, nil, "nothing"
 	config.TestMode, config.EnableDebugCommand = true, "local"
 	if policyFile != "" {

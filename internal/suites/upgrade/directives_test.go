@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/server"
 )
 
 // TestDirectivesOfFirstRelease has the values that ee97e0c accepted and 09dd83c refused.
@@ -53,7 +53,7 @@ func TestValuesThatCannotTakeEffect(t *testing.T) {
 	}
 	compare(t, c.directives(), before)
 
-	config := server.DefaultConfig()
+	config := config.Default()
 	check(t, config.Load(strings.Fields("--cluster-node-timeout 0 --cluster-enabled yes"), nil))
 	if config.Validate() == nil {
 		t.Error("cluster-node-timeout 0 is valid at the start of a cluster node")

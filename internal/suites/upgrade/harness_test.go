@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/server"
@@ -49,7 +50,7 @@ func waitFor(t *testing.T, what string, done func() bool) {
 func start(t *testing.T, dir string, port int, args ...string) *client {
 	t.Helper()
 	testenv.AvoidMidnight(t)
-	config := server.DefaultConfig()
+	config := config.Default()
 	args = append(args, "--dir", dir, "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--logfile", "log")
 	check(t, config.Load(args, nil))
 	check(t, config.Validate())

@@ -26,7 +26,7 @@ func (s *Store) List() string {
 		return ""
 	}
 	list := []byte(listPrefix)
-	s.hook().EachPinned(func(name [sha1.Size]byte, _ string) { list = append(list, name[:nameBytes]...) })
+	s.Cache.EachPinned(func(name [sha1.Size]byte, _ string) { list = append(list, name[:nameBytes]...) })
 	return string(list)
 }
 
@@ -46,7 +46,7 @@ func (s *Store) RecordMissing(list []byte) {
 		listed[[nameBytes]byte(list[at:])] = true
 	}
 	var missing []string
-	s.hook().EachPinned(func(name [sha1.Size]byte, text string) {
+	s.Cache.EachPinned(func(name [sha1.Size]byte, text string) {
 		if !listed[[nameBytes]byte(name[:])] {
 			missing = append(missing, text)
 		}

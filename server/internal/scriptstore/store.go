@@ -3,7 +3,6 @@ package scriptstore
 import (
 	"sync/atomic"
 
-	"github.com/cellserver/cellserver/internal/scripthook"
 	"github.com/cellserver/cellserver/internal/scriptlog"
 	"github.com/cellserver/cellserver/script"
 )
@@ -20,22 +19,18 @@ type Store struct {
 	isFull atomic.Bool // a script had to make room since the stored ones were last flushed or replaced
 }
 
-func (s *Store) hook() scripthook.Cache[*script.Program] {
-	return scripthook.CacheOf(s.Cache).(scripthook.Cache[*script.Program])
-}
-
 // Find returns the script for an EVALSHA, or nil. It compiles a stored script at its first use.
 func (s *Store) Find(sha []byte) *script.Program {
 	if p := s.Cache.Lookup(sha); p != nil {
 		return p
 	}
-	p, err := s.hook().Compile(sha)
+	p, err := s.Cache.Compile(sha)
 	s.warnIfLeftOut(err)
 	return p
 }
 
 // Has reports whether a script is stored or cached, without compiling it.
-func (s *Store) Has(sha []byte) bool { return s.hook().Has(sha) }
+func (s *Store) Has(sha []byte) bool { return s.Cache.Has(sha) }
 
 // Add stores a script that the cache has made from text. Doing that again records nothing.
 func (s *Store) Add(p *script.Program, text []byte) {
@@ -56,11 +51,11 @@ func (s *Store) pin(p *script.Program) (isNew bool, unpinned []string) {
 }
 
 // AddLater is Add on a replica, whose stored scripts must remain its master's. Promote completes it.
-func (s *Store) AddLater(p *script.Program) { s.hook().Nominate(p) }
+func (s *Store) AddLater(p *script.Program) { s.Cache.Nominate(p) }
 
 // Promote stores the scripts of AddLater that are still cached, and reports whether there were any.
 func (s *Store) Promote() bool {
-	texts := s.hook().Nominated()
+	texts := s.Cache.Nominated()
 	for _, text := range texts {
 		s.Apply(scriptlog.Change{Verb: scriptlog.Load, Text: text})
 	}
@@ -130,7 +125,7 @@ func (s *Store) Prepare(set *scriptlog.Set, byCellserver bool) (replace func()) 
 }
 
 func (s *Store) fitting(texts []string) []string {
-	fitting := s.hook().Fitting(texts)
+	fitting := s.Cache.Fitting(texts)
 	if len(fitting) < len(texts) {
 		s.Warn("Redis has more scripts than this server can store. Send SCRIPT LOAD to this server for those that your clients need")
 	}
@@ -142,7 +137,7 @@ func (s *Store) Texts() []string { return s.Cache.Pinned() }
 
 // admit returns nil for a script that only a server with more memory accepts.
 func (s *Store) admit(text string) *script.Program {
-	p, err := s.hook().Admit(text)
+	p, err := s.Cache.Admit(text)
 	s.warnIfLeftOut(err)
 	return p
 }

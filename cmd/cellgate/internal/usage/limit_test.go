@@ -11,6 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/settings"
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/limiter"
@@ -82,7 +83,7 @@ descriptors:
 // startStore returns the URL of a server that has finished loading.
 func startStore(t *testing.T) string {
 	testenv.AvoidMidnight(t)
-	config := server.DefaultConfig()
+	config := config.Default()
 	config.LogFile = testenv.LogFile(t)
 	config.Bind, config.Port, config.Dir, config.Save = []string{"127.0.0.1"}, testenv.FreePort(t), t.TempDir(), nil
 	s, err := server.New(config)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/server"
 )
 
@@ -14,7 +15,7 @@ func checkConfig(call *cli.Call) error {
 	if len(args) == 0 {
 		return errors.New("--config needs a server's arguments, such as its configuration file")
 	}
-	settings := server.DefaultConfig()
+	settings := config.Default()
 	if err := settings.Load(args, call.In); err != nil {
 		return err
 	}

@@ -6,13 +6,13 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/server"
+	"github.com/cellserver/cellserver/internal/version"
 )
 
 // manual prints the text of --help as a manual page, in the macros of man(7).
 func (t *Table) manual(call *cli.Call) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, ".TH CELLSERVER 1 \"\" \"cellserver %s\"\n", server.Version)
+	fmt.Fprintf(&b, ".TH CELLSERVER 1 \"\" \"cellserver %s\"\n", version.Number)
 	fmt.Fprintf(&b, ".SH NAME\ncellserver \\- rate limiter that speaks Redis's protocol\n")
 	fmt.Fprintf(&b, ".SH SYNOPSIS\n.B cellserver\n%s\n.br\n.B cellserver\n.I command\n", roff(synopsis))
 	fmt.Fprintf(&b, ".SH DESCRIPTION\n%s\n.PP\n%s\n", roff(about), roff(language))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/container"
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/server"
 )
 
@@ -32,7 +33,7 @@ func ping(call *cli.Call) error {
 	if len(args) > 0 && (strings.Contains(args[0], "://") || args[0] == "--url") {
 		return errors.New("ping takes the server's own arguments; for a URL, run cellserver status --url URL")
 	}
-	settings := server.DefaultConfig()
+	settings := config.Default()
 	if err := settings.Load(args, call.In); err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/server"
+	"github.com/cellserver/cellserver/internal/version"
 )
 
 // TestConsole: the page shows what the server did, says who was refused, and resets a key for who has the password.
@@ -39,7 +39,7 @@ func TestConsole(t *testing.T) {
 		return regexp.MustCompile(`"refused":(0\.|[1-9]).*"refused":\d`).MatchString(get200(t, s, "/history"))
 	})
 	p := openConsole(t, s)
-	p.shows("state", "Ready: master, version "+server.Version)
+	p.shows("state", "Ready: master, version "+version.Number)
 	p.shows("keys", "1,203")
 	if p.Eval(`document.querySelector("#plot-calls .second").getAttribute("d").includes("L")`) != "true" {
 		t.Error("the first chart lacks the calls from before the page was opened")

@@ -3,6 +3,6 @@
 //
 //	CELLSERVER_ALL=1 go test ./server/internal/web/consoletest
 //
-// The servers' time of decisions stands still, so no key expires because the machine is slow. Package
-// testhook provides for that, and for the little else that a client cannot do.
+// The servers' time of decisions stands still, so no key expires because the machine is slow.
+// server.TestHooks provides for that, and for the little else that a client cannot do.
 package consoletest

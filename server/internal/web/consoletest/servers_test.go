@@ -14,7 +14,6 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/server"
 	"github.com/cellserver/cellserver/server/internal/process"
-	"github.com/cellserver/cellserver/server/internal/testhook"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 )
 
@@ -35,7 +34,7 @@ type Config = server.Config
 type testServer struct {
 	*server.Server
 	config *Config // as at the start
-	hooks  testhook.Hooks
+	hooks  server.TestHooks
 }
 
 func address(s *testServer) string { return testenv.Address(s.config.Port) }
@@ -76,7 +75,7 @@ func startFrozenServer(t *testing.T, at time.Time, configure func(*Config)) *tes
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.hooks = testhook.Of(s.Server)
+	s.hooks = s.TestHooks()
 	s.hooks.Clock.Start(time.Until(at.AddDate(0, 0, -1)))
 	served := make(chan error, 1)
 	go func() { served <- s.Serve() }()
