@@ -66,13 +66,13 @@ func spell(args []string) string {
 	if name, option := strings.CutPrefix(args[0], "--"); option {
 		b.WriteString(name)
 	} else {
-		b.WriteString(Quote(args[0]))
+		b.WriteString(resp.Quote(args[0]))
 	}
 	if len(args) == 1 && isSave(args[0]) {
 		b.WriteString(` ""`)
 	}
 	for _, arg := range args[1:] {
-		b.WriteString(" " + Quote(arg))
+		b.WriteString(" " + resp.Quote(arg))
 	}
 	return b.String()
 }

@@ -7,6 +7,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/cellserver/cellserver/internal/textfile"
+	"github.com/cellserver/cellserver/resp"
 )
 
 const plainFile = "# ours\n\ntimeout 30\n#keep\nrequirepass hunter2\nsave 60 1\n"
@@ -15,7 +16,7 @@ const plainFile = "# ours\n\ntimeout 30\n#keep\nrequirepass hunter2\nsave 60 1\n
 func everyWayIn(t *testing.T, content string, check func(c *Config, err error)) {
 	t.Helper()
 	check(load(t, content))
-	check(load(t, "include "+Quote(write(t, t.TempDir(), "included.conf", content))))
+	check(load(t, "include "+resp.Quote(write(t, t.TempDir(), "included.conf", content))))
 	c := Default()
 	err := c.Load([]string{"-"}, strings.NewReader(content))
 	check(&c, err)

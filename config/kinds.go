@@ -303,7 +303,7 @@ func (k text) parse(_ string, words []string) (string, error) {
 	return word, err
 }
 
-func (text) lines(text string) []string { return []string{Quote(text)} }
+func (text) lines(text string) []string { return []string{resp.Quote(text)} }
 
 // oneLine is text that INFO shows. Clients split that reply at line ends, and some at other control
 // characters too.
@@ -350,7 +350,7 @@ func (k only) parse(_ string, words []string) (string, error) {
 	return k.value, nil
 }
 
-func (only) lines(text string) []string { return []string{Quote(text)} }
+func (only) lines(text string) []string { return []string{resp.Quote(text)} }
 
 // masterAddress is replicaof: a host and a port, or "no one".
 type masterAddress struct{}
@@ -383,28 +383,6 @@ func split(words []string) []string {
 		return strings.Fields(words[0])
 	}
 	return words
-}
-
-// Quote spells a word so that resp.SplitArgs reads it back.
-func Quote(word string) string {
-	b := []byte{'"'}
-	for i := range len(word) {
-		switch c := word[i]; {
-		case c == '"' || c == '\\':
-			b = append(b, '\\', c)
-		case c == '\n':
-			b = append(b, `\n`...)
-		case c == '\r':
-			b = append(b, `\r`...)
-		case c == '\t':
-			b = append(b, `\t`...)
-		case c < ' ' || c > '~':
-			b = fmt.Appendf(b, `\x%02x`, c)
-		default:
-			b = append(b, c)
-		}
-	}
-	return string(append(b, '"'))
 }
 
 const (

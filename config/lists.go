@@ -212,7 +212,7 @@ func (events) parse(_ string, words []string) (string, error) {
 	return keys + keep(otherEvents+laterEvents), nil
 }
 
-func (events) lines(text string) []string { return []string{Quote(text)} }
+func (events) lines(text string) []string { return []string{resp.Quote(text)} }
 
 // directory is one that exists, as an absolute path.
 type directory struct{}
@@ -234,7 +234,7 @@ func (directory) parse(_ string, words []string) (string, error) {
 	return filepath.Abs(word)
 }
 
-func (directory) lines(text string) []string { return []string{Quote(text)} }
+func (directory) lines(text string) []string { return []string{resp.Quote(text)} }
 
 // maxShards is the most event loops that one server runs: SCAN cursors carry the shard's number in 8 bits.
 const maxShards = 256

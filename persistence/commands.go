@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/cellserver/cellserver/internal/eviction"
+	"github.com/cellserver/cellserver/resp"
 )
 
 // Commands encodes effects as commands, by which any Redis repeats them. A log consists of such commands, and so does what a
@@ -25,7 +26,7 @@ func (c *Commands) Reset() { *c = Commands{Bytes: c.Bytes[:0], db: -1} }
 // Set encodes that the key has this TAT.
 func (c *Commands) Set(db int, key []byte, tatNanos int64) {
 	c.choose(db)
-	c.Bytes = appendBulk(append(c.Bytes, "*5\r\n$3\r\nSET\r\n"...), key)
+	c.Bytes = resp.AppendBulk(append(c.Bytes, "*5\r\n$3\r\nSET\r\n"...), key)
 	if tatNanos >= firstUsualTAT {
 		c.Bytes = appendUsualTAT(c.Bytes, tatNanos)
 		*(*[4]byte)(c.Bytes[len(c.Bytes)-len("PXAT\r\n$13\r\n0000000000000\r\n"):]) = pxatOfLevel[c.Level%eviction.Levels]
@@ -86,10 +87,10 @@ func eightDigits(n uint64) uint64 {
 func (c *Commands) SetString(db int, key, value []byte, expiryMillis int64) {
 	c.choose(db)
 	if expiryMillis == NoExpiry {
-		c.Bytes = appendBulk(appendBulk(append(c.Bytes, "*3\r\n$3\r\nSET\r\n"...), key), value)
+		c.Bytes = resp.AppendBulk(resp.AppendBulk(append(c.Bytes, "*3\r\n$3\r\nSET\r\n"...), key), value)
 		return
 	}
-	c.Bytes = appendBulk(appendBulk(append(c.Bytes, "*5\r\n$3\r\nSET\r\n"...), key), value)
+	c.Bytes = resp.AppendBulk(resp.AppendBulk(append(c.Bytes, "*5\r\n$3\r\nSET\r\n"...), key), value)
 	c.pxat()
 	c.number(expiryMillis)
 }
@@ -97,7 +98,7 @@ func (c *Commands) SetString(db int, key, value []byte, expiryMillis int64) {
 // Delete encodes that the key is gone.
 func (c *Commands) Delete(db int, key []byte) {
 	c.choose(db)
-	c.Bytes = appendBulk(append(c.Bytes, "*2\r\n$3\r\nDEL\r\n"...), key)
+	c.Bytes = resp.AppendBulk(append(c.Bytes, "*2\r\n$3\r\nDEL\r\n"...), key)
 }
 
 // Flush encodes that a database was emptied.
@@ -117,7 +118,7 @@ func (c *Commands) Swap(a, b int) {
 // Add encodes a command that changes no key.
 func (c *Commands) Add(words [][]byte) {
 	c.Count++
-	c.Bytes = AppendCommand(c.Bytes, words)
+	c.Bytes = resp.AppendCommand(c.Bytes, words)
 }
 
 // choose encodes a SELECT, unless the database is the one that the next command will be executed in anyway.
@@ -157,24 +158,5 @@ func (c *Commands) pxat() {
 // number appends an argument that is an integer.
 func (c *Commands) number(n int64) {
 	var digits [20]byte
-	c.Bytes = appendBulk(c.Bytes, strconv.AppendInt(digits[:0], n, 10))
-}
-
-// appendBulk appends an argument of a command.
-func appendBulk[Word string | []byte](dst []byte, argument Word) []byte {
-	if n := len(argument); 10 <= n && n < 100 { // as most keys are
-		dst = append(dst, '$', byte('0'+n/10), byte('0'+n%10), '\r', '\n')
-	} else {
-		dst = append(strconv.AppendInt(append(dst, '$'), int64(n), 10), '\r', '\n')
-	}
-	return append(append(dst, argument...), '\r', '\n')
-}
-
-// AppendCommand appends a command in the form that logs and streams have.
-func AppendCommand[Word string | []byte](dst []byte, words []Word) []byte {
-	dst = append(strconv.AppendInt(append(dst, '*'), int64(len(words)), 10), '\r', '\n')
-	for _, word := range words {
-		dst = appendBulk(dst, word)
-	}
-	return dst
+	c.Bytes = resp.AppendBulk(c.Bytes, strconv.AppendInt(digits[:0], n, 10))
 }

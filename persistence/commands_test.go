@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/cellserver/cellserver/resp"
 )
 
 // TestSetCommand: a SET says the TAT, and the expiry that Redis has to give the key, whatever their digits are.
@@ -18,7 +20,7 @@ func TestSetCommand(t *testing.T) {
 		var c Commands
 		c.Reset()
 		c.Set(3, []byte("key"), tat)
-		want := AppendCommand(AppendCommand(nil, []string{"SELECT", "3"}), []string{"SET", "key", fmt.Sprint(tat), "PXAT", fmt.Sprint(ExpiryMillis(tat))})
+		want := resp.AppendCommand(resp.AppendCommand(nil, []string{"SELECT", "3"}), []string{"SET", "key", fmt.Sprint(tat), "PXAT", fmt.Sprint(ExpiryMillis(tat))})
 		if got := string(c.Bytes); got != string(want) {
 			t.Fatalf("%d: got %q, want %q", tat, got, want)
 		}

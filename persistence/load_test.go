@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/resp"
 )
 
 // resp makes commands of lines of words; a line that begins with # stays as it is.
@@ -23,7 +24,7 @@ func respOf(lines ...string) string {
 		words := strings.Fields(line)
 		out = fmt.Appendf(out, "*%d\r\n", len(words))
 		for _, word := range words {
-			out = appendBulk(out, []byte(word))
+			out = resp.AppendBulk(out, []byte(word))
 		}
 	}
 	return string(out)
@@ -198,7 +199,7 @@ func TestLoadRestore(t *testing.T) {
 		words = append(append(words, string(c.payload)), strings.Fields(c.options)...)
 		content := fmt.Sprintf("*%d\r\n", len(words))
 		for _, word := range words {
-			content += string(appendBulk(nil, []byte(word)))
+			content += string(resp.AppendBulk(nil, []byte(word)))
 		}
 		got := newState()
 		loaded, err := LoadLog(logOf(t, respOf("SET k "+withExpiry(later+1))+content), loadOptions, got)
@@ -249,7 +250,7 @@ func TestTimeHoldsPerLog(t *testing.T) {
 		{"a base that says nothing", string(rdbFile(10)), call("a"), "#TS:1700000001\n" + call("b"),
 			"0 a 1 1 60 1 at 1700000001000000000, 0 b 1 1 60 1 at 1700000001000000000", "1" + undated},
 		{"in a transaction", base, respOf("MULTI") + call("a") + respOf("EXEC"), "#TS:1700000009\n", "0 a 1 1 60 1 at 1700000009000000000", "1" + undated},
-		{"before a key that looks like a time", base, call("a") + string(AppendCommand(nil, []string{"DEL", "\n#TS:1700000001\r\n"})), "",
+		{"before a key that looks like a time", base, call("a") + string(resp.AppendCommand(nil, []string{"DEL", "\n#TS:1700000001\r\n"})), "",
 			"0 a 1 1 60 1 at 1900000000000000000", "1" + undated},
 	} {
 		at := logOf(t, c.first)

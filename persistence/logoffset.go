@@ -29,7 +29,7 @@ func (l *Log) RecordOffset(offset int64) {
 func (e *encoder) offset(offset int64) {
 	var buf [64]byte
 	value := strconv.AppendInt(append(buf[:0], offsetKey+":"...), offset, 10)
-	e.commands.Bytes = AppendCommand(e.commands.Bytes, [][]byte{[]byte("DEL"), []byte(offsetKey), value})
+	e.commands.Bytes = resp.AppendCommand(e.commands.Bytes, [][]byte{[]byte("DEL"), []byte(offsetKey), value})
 }
 
 // parseOffset returns the offset if the command is the record of one.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/cellserver/cellserver/internal/revision"
+	"github.com/cellserver/cellserver/resp"
 )
 
 // The files of a cluster's node record the revision of their keys. An RDB file has the field auxRevision.
@@ -86,7 +87,7 @@ func (l *Log) writeLastRevision() {
 func (e *encoder) revision(r revision.Revision) {
 	var buf [len(revisionKey) + 1 + revision.MaxBytes]byte
 	value := r.Append(append(buf[:0], revisionKey+":"...))
-	e.commands.Bytes = AppendCommand(e.commands.Bytes, [][]byte{[]byte("DEL"), []byte(revisionKey), value})
+	e.commands.Bytes = resp.AppendCommand(e.commands.Bytes, [][]byte{[]byte("DEL"), []byte(revisionKey), value})
 }
 
 // parseRevision returns the revision if the command is the record of one.

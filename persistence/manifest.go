@@ -152,18 +152,7 @@ func quoteName(name string) string {
 	if plain && name != "" {
 		return name
 	}
-	quoted := []byte{'"'}
-	for _, c := range []byte(name) {
-		switch {
-		case c == '"' || c == '\\':
-			quoted = append(quoted, '\\', c)
-		case c < ' ' || c >= 0x7f:
-			quoted = fmt.Appendf(quoted, `\x%02x`, c)
-		default:
-			quoted = append(quoted, c)
-		}
-	}
-	return string(append(quoted, '"'))
+	return resp.Quote(name)
 }
 
 // lastSeqs returns the highest sequence numbers of bases and increments, including those in the history.

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/cellserver/cellserver/internal/scriptlog"
+	"github.com/cellserver/cellserver/resp"
 )
 
 // Package scriptlog has the records of stored scripts. An RDB file has their number in the field auxScripts,
@@ -44,7 +45,7 @@ func (l *Log) AppendScriptRecord(words [][]byte) {
 
 // script encodes such a record.
 func (e *encoder) script(words [][]byte) {
-	e.commands.Bytes = AppendCommand(e.commands.Bytes, words)
+	e.commands.Bytes = resp.AppendCommand(e.commands.Bytes, words)
 	e.endFull()
 }
 

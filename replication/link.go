@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -79,7 +78,7 @@ func (l *Link) line() (string, error) {
 func (l *Link) send(commands ...[]string) error {
 	var data []byte
 	for _, words := range commands {
-		data = persistence.AppendCommand(data, words)
+		data = resp.AppendCommand(data, words)
 	}
 	_, err := l.conn.Write(data)
 	return err

@@ -4,10 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"github.com/cellserver/cellserver/persistence"
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/resp"
 )
 
 // A script is what a master expects, in one piece, and what it answers: pairs of both.
@@ -217,11 +218,11 @@ func TestPayload(t *testing.T) {
 
 // TestIncoming: what is passed on, and counted, at each byte of a stream.
 func TestIncoming(t *testing.T) {
-	stream := string(persistence.AppendCommand(nil, []string{"SELECT", "0"})) + "\n" +
-		string(persistence.AppendCommand(nil, []string{"DEL", "a"})) +
-		string(persistence.AppendCommand(nil, []string{"multi"})) +
-		string(persistence.AppendCommand(nil, []string{"SET", "k", "v"})) +
-		string(persistence.AppendCommand(nil, []string{"EXEC"})) + "\r\n"
+	stream := string(resp.AppendCommand(nil, []string{"SELECT", "0"})) + "\n" +
+		string(resp.AppendCommand(nil, []string{"DEL", "a"})) +
+		string(resp.AppendCommand(nil, []string{"multi"})) +
+		string(resp.AppendCommand(nil, []string{"SET", "k", "v"})) +
+		string(resp.AppendCommand(nil, []string{"EXEC"})) + "\r\n"
 	ends := []int{0}
 	for _, end := range []string{"SELECT\r\n$1\r\n0\r\n", "\r\n\n", "DEL\r\n$1\r\na\r\n", "EXEC\r\n", "EXEC\r\n\r", "EXEC\r\n\r\n"} {
 		ends = append(ends, strings.Index(stream, end)+len(end))

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/cellserver/cellserver/internal/revision"
-	"github.com/cellserver/cellserver/persistence"
+	"github.com/cellserver/cellserver/resp"
 )
 
 // This file keeps the revision of a cluster node's keys. A master announces its term in the stream, as
@@ -61,7 +61,7 @@ func (s *Stream) AnnounceRevision() {
 		return
 	}
 	s.revision.Offset = s.history.Offset + 1
-	s.append(persistence.AppendCommand(nil, []string{"REPLCONF", "GETACK", revisionPrefix + s.revision.String()}))
+	s.append(resp.AppendCommand(nil, []string{"REPLCONF", "GETACK", revisionPrefix + s.revision.String()}))
 	s.published()
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/persistence"
+	"github.com/cellserver/cellserver/resp"
 )
 
 // A History says which stream a server has, and up to where it has it.
@@ -254,15 +255,15 @@ func (s *Stream) appendCommands(changes *persistence.Commands, atOnce bool) (off
 }
 
 // Tell appends a command that changes no key, such as PUBLISH, unless the stream is a master's.
-func (s *Stream) Tell(words [][]byte) { s.tell(persistence.AppendCommand(nil, words)) }
+func (s *Stream) Tell(words [][]byte) { s.tell(resp.AppendCommand(nil, words)) }
 
 // Ping tells the replicas that the master is there, and the time on its clock. A Redis ignores the time.
 func (s *Stream) Ping(clockNanos int64) {
-	s.tell(persistence.AppendCommand(nil, []string{"PING", strconv.FormatInt(clockNanos, 10)}))
+	s.tell(resp.AppendCommand(nil, []string{"PING", strconv.FormatInt(clockNanos, 10)}))
 }
 
 // Ask asks the replicas how far they are.
-func (s *Stream) Ask() { s.tell(persistence.AppendCommand(nil, []string{"REPLCONF", "GETACK", "*"})) }
+func (s *Stream) Ask() { s.tell(resp.AppendCommand(nil, []string{"REPLCONF", "GETACK", "*"})) }
 
 func (s *Stream) tell(command []byte) {
 	s.mu.Lock()

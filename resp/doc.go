@@ -1,7 +1,7 @@
 // Package resp turns the bytes a client sends into commands, and values into
 // the bytes of replies. It is the Redis serialization protocol, versions 2 and
-// 3, with Redis's limits and Redis's error texts for exceeding them. It does no I/O, reads no clock and keeps no
-// buffer: it works in the caller's.
+// 3, with Redis's limits and Redis's error texts for exceeding them. It opens no connection, reads no clock and
+// keeps no buffer: it works in the caller's.
 //
 // # Commands
 //
@@ -59,4 +59,10 @@
 // The encoders that both versions share are github.com/tidwall/redcon's. Its
 // readers are not used: they rescan, have no limits, and its inline parser
 // knows neither \xHH nor tabs.
+//
+// # As a client
+//
+// Where the server or a subcommand talks to another server without a client library, it sends with
+// [AppendCommand] and reads with [ReadReply]. [ParseInfo] reads the text of INFO, and [Quote] is the reverse of
+// [SplitArgs]. The tests use none of these, but internal/respclient, so that a mistake cannot cancel itself out.
 package resp

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/cellserver/cellserver/command"
-	"github.com/cellserver/cellserver/internal/quoted"
 	"github.com/cellserver/cellserver/observe"
+	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/clock"
 )
 
@@ -28,7 +28,7 @@ func (l *loop) feedLine(db int, source string, words [][]byte) {
 	l.feed = fmt.Appendf(l.feed, "+%d.%06d [%d %s]", l.now/clock.NanosPerSecond, l.now%clock.NanosPerSecond/1000, db, source)
 	for _, word := range words {
 		l.feed = append(l.feed, ' ')
-		l.feed = quoted.Append(l.feed, word)
+		l.feed = resp.AppendQuoted(l.feed, word)
 	}
 	l.feed = append(l.feed, '\r', '\n')
 }

@@ -1,11 +1,8 @@
 package bounded
 
 import (
-	"bufio"
-	"io"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
@@ -49,24 +46,5 @@ func TestEndlessStream(t *testing.T) {
 	var in endless
 	if _, err := ReadAll(&in, 100); err == nil || err.Error() != "larger than the maximum of 100 bytes" || in.bytes != 101 {
 		t.Errorf("got %v after %d bytes", err, in.bytes)
-	}
-	if _, err := ReadReplyLine(bufio.NewReader(&in)); !IsTooLarge(err) || in.bytes > 2*MaxReplyLineBytes {
-		t.Errorf("a line: got %v after %d bytes", err, in.bytes)
-	}
-}
-
-func TestReplyLineAtItsBound(t *testing.T) {
-	longest := strings.Repeat("x", MaxReplyLineBytes-2) + "\r\n"
-	in := bufio.NewReader(strings.NewReader(longest + "+OK\r\n" + "x" + longest))
-	for _, want := range []string{longest, "+OK\r\n"} {
-		if line, err := ReadReplyLine(in); line != want || err != nil {
-			t.Errorf("got %d bytes and %v, want %d bytes", len(line), err, len(want))
-		}
-	}
-	if _, err := ReadReplyLine(in); !IsTooLarge(err) {
-		t.Errorf("past the bound: got %v", err)
-	}
-	if _, err := ReadReplyLine(bufio.NewReader(strings.NewReader("+O"))); err != io.EOF {
-		t.Errorf("a line that is cut off: got %v", err)
 	}
 }

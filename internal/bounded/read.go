@@ -1,7 +1,6 @@
 package bounded
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -47,22 +46,4 @@ func ReadFile(path string, maxBytes int) ([]byte, error) {
 		err = &fs.PathError{Op: "read", Path: path, Err: err}
 	}
 	return content, err
-}
-
-// MaxReplyLineBytes is the longest status or error that is taken from another server, with its line end.
-// An error may quote an argument, but no server's comes near this.
-const MaxReplyLineBytes = 1 << 20
-
-// ReadReplyLine returns the next line from another server, with its end.
-func ReadReplyLine(in *bufio.Reader) (string, error) {
-	var line []byte
-	for {
-		part, err := in.ReadSlice('\n')
-		if len(line)+len(part) > MaxReplyLineBytes {
-			return "", fmt.Errorf("a line of the reply is %w", SizeError{MaxReplyLineBytes})
-		}
-		if line = append(line, part...); err != bufio.ErrBufferFull {
-			return string(line), err
-		}
-	}
 }

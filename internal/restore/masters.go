@@ -6,27 +6,26 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"strconv"
 	"strings"
 
 	"github.com/redis/rueidis"
+
+	"github.com/cellserver/cellserver/resp"
 )
 
 // A master is a node with its answers to INFO and CLUSTER INFO at one time.
 type master struct {
 	node rueidis.Client
-	info string
+	resp.Info
 }
 
-func (m master) field(name string) string {
-	_, rest, _ := strings.Cut(m.info, "\n"+name+":")
-	value, _, _ := strings.Cut(rest, "\r")
-	return value
-}
-
-func (m master) number(name string) int64 {
-	n, _ := strconv.ParseInt(m.field(name), 10, 64)
-	return n
+func (m master) onlineReplicas() (count int64) {
+	for name, value := range m.Fields {
+		if strings.HasPrefix(name, "slave") && resp.InfoPairs(value)["state"] == "online" {
+			count++
+		}
+	}
+	return count
 }
 
 // masters has the masters by address.
@@ -52,10 +51,10 @@ func findMasters(client rueidis.Client) (masters, error) {
 			more, err = ask(node, node.B().ClusterInfo().Build()).ToString()
 			text += more
 		}
-		if n := (master{node, text}); err != nil {
+		if n := (master{node, resp.ParseInfo(text)}); err != nil {
 			reason = fmt.Errorf("cannot ask %s for INFO: %w", address, err)
-		} else if n.field("role") == "master" {
-			all[address], wanted = n, max(wanted, n.number("cluster_size"))
+		} else if n.Fields["role"] == "master" {
+			all[address], wanted = n, max(wanted, n.Int("cluster_size"))
 		}
 	}
 	if int64(len(all)) < wanted {
@@ -67,7 +66,7 @@ func findMasters(client rueidis.Client) (masters, error) {
 func (m masters) earliestClock() (nanos int64) {
 	nanos = math.MaxInt64
 	for _, master := range m {
-		nanos = min(nanos, master.number("server_time_usec")*1000)
+		nanos = min(nanos, master.Int("server_time_usec")*1000)
 	}
 	return nanos
 }
@@ -80,16 +79,16 @@ func (m masters) confirm(client rueidis.Client) error {
 	}
 	// A restart changes the first ID, and each promotion the second.
 	if !maps.EqualFunc(m, now, func(a, b master) bool {
-		return a.field("run_id") == b.field("run_id") && a.field("master_replid") == b.field("master_replid")
+		return a.Fields["run_id"] == b.Fields["run_id"] && a.Fields["master_replid"] == b.Fields["master_replid"]
 	}) {
 		return errors.New("a master has changed or restarted meanwhile, so repeat the restore")
 	}
 	for address, master := range now {
-		limit := master.number("maxmemory")
-		if master.field("evicted_keys") != m[address].field("evicted_keys") || 0 < limit && limit < master.number("used_memory") {
+		limit := master.Int("maxmemory")
+		if master.Fields["evicted_keys"] != m[address].Fields["evicted_keys"] || 0 < limit && limit < master.Int("used_memory") {
 			return fmt.Errorf("%s has reached maxmemory, so raise that and repeat the restore", address)
 		}
-		replicas := int64(strings.Count(master.info, ",state=online,"))
+		replicas := master.onlineReplicas()
 		// The client sends WAIT on a new connection, but cellserver waits for the changes of all.
 		wait := master.node.B().Wait().Numreplicas(replicas).Timeout(timeout.Milliseconds() / 2).Build()
 		have, err := ask(master.node, wait).AsInt64()

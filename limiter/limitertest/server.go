@@ -17,6 +17,7 @@ import (
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/limiter"
 	"github.com/cellserver/cellserver/limiter/internal/testwatch"
+	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server"
 )
 
@@ -67,7 +68,7 @@ func Start(t testing.TB, policyFile string) *Server {
 	s.client, err = rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{address}, ForceSingleClient: true, DisableCache: true})
 	check(err)
 	t.Cleanup(s.client.Close)
-	for strings.Contains(s.info("persistence"), "\nloading:1") {
+	for s.info("persistence").Int("loading") == 1 {
 		time.Sleep(time.Millisecond)
 	}
 
@@ -139,7 +140,9 @@ func (s *Server) send(words ...string) rueidis.RedisResult {
 	return s.client.Do(ctx, s.client.B().Arbitrary(words...).Build())
 }
 
-func (s *Server) info(section string) string { return fmt.Sprint(s.Do("INFO", section)) }
+func (s *Server) info(section string) resp.Info {
+	return resp.ParseInfo(fmt.Sprint(s.Do("INFO", section)))
+}
 
 func (s *Server) report(watch *testwatch.Watch) {
 	s.t.Helper()
@@ -158,8 +161,7 @@ func (s *Server) report(watch *testwatch.Watch) {
 	for _, plan := range plans {
 		s.t.Errorf("limitertest: unknown plan %q: the policy file has %q", plan, known)
 	}
-	_, count, counted := strings.Cut(s.info("everything"), "\npolicy_unknown_plans:")
-	if len(plans) == 0 && counted && !strings.HasPrefix(count, "0") {
+	if len(plans) == 0 && s.info("everything").Int("policy_unknown_plans") > 0 {
 		s.t.Errorf("limitertest: another client has named an unknown plan: the policy file has %q", known)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 )
 
@@ -19,7 +19,7 @@ func TestManyUserLinesTakeLinearMemory(t *testing.T) {
 	c := unittest.Config(t)
 	main, included := c.Path("redis.conf"), c.Path("included.conf")
 	write(t, included, text.String())
-	write(t, main, "include "+config.Quote(included)+"\n")
+	write(t, main, "include "+resp.Quote(included)+"\n")
 	if err := c.Load([]string{main}, nil); err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/resp"
 )
 
 // This file decides what CONFIG REWRITE writes about users and passwords. The result starts a server with the same
@@ -120,7 +121,7 @@ func quoteRules(line string) string {
 	words := strings.Split(line, " ")
 	for i, word := range words {
 		if word == "" || strings.ContainsAny(word, `"'`) {
-			words[i] = config.Quote(word)
+			words[i] = resp.Quote(word)
 		}
 	}
 	return strings.Join(words, " ")

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/acl"
-	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 )
 
@@ -59,7 +59,7 @@ func TestUserLinesLeaveOutIncludedUsers(t *testing.T) {
 		c := unittest.Config(t)
 		main, included := c.Path("redis.conf"), c.Path("included.conf")
 		write(t, included, "user bob on +get\n")
-		write(t, main, "user alice on\ninclude "+config.Quote(included)+"\n")
+		write(t, main, "user alice on\ninclude "+resp.Quote(included)+"\n")
 		if err := c.Load([]string{main}, nil); err != nil {
 			t.Fatal(err)
 		}

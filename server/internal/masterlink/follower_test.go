@@ -18,6 +18,7 @@ import (
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/script"
 	"github.com/cellserver/cellserver/server/internal/drift"
 	"github.com/cellserver/cellserver/server/internal/network"
@@ -205,7 +206,7 @@ func fullResync(rdb string) string {
 func commands(lines ...string) string {
 	var data []byte
 	for _, line := range lines {
-		data = persistence.AppendCommand(data, unittest.Words(line))
+		data = resp.AppendCommand(data, unittest.Words(line))
 	}
 	return string(data)
 }

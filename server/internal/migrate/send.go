@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
-	"github.com/cellserver/cellserver/internal/bounded"
 	"github.com/cellserver/cellserver/persistence"
+	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/argv"
 	"github.com/cellserver/cellserver/server/internal/peer"
 	"github.com/cellserver/cellserver/topology"
@@ -78,9 +78,9 @@ func (g *Migrator) sendKeys(m *Migration, moving []*movingKey, replaces bool) er
 	var commands []byte
 	for _, each := range moving {
 		if each.needsAsking(m) {
-			commands = persistence.AppendCommand(commands, []string{"ASKING"})
+			commands = resp.AppendCommand(commands, []string{"ASKING"})
 		}
-		commands = persistence.AppendCommand(commands, each.command(m.inCluster, replaces))
+		commands = resp.AppendCommand(commands, each.command(m.inCluster, replaces))
 	}
 	for {
 		t := g.targets.take(m)
@@ -114,9 +114,9 @@ func (t *targetConn) send(m *Migration, commands []byte, moving []*movingKey) (r
 		return 0, errMigrateWrite, broken
 	}
 	for i, each := range moving {
-		reply, broken := bounded.ReadReplyLine(t.in)
+		reply, broken := resp.ReadReplyLine(t.in)
 		if broken == nil && each.needsAsking(m) {
-			reply, broken = bounded.ReadReplyLine(t.in)
+			reply, broken = resp.ReadReplyLine(t.in)
 		}
 		if broken != nil {
 			return i, errMigrateRead, broken

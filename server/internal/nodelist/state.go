@@ -2,18 +2,15 @@ package nodelist
 
 import (
 	"bufio"
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/peer"
 )
 
@@ -137,18 +134,15 @@ func (l *List) ask(ctx context.Context, a *answer) error {
 	if err := peer.LogIn(conn, in, c.MasterUser, c.MasterAuth); err != nil {
 		return err
 	}
-	header, err := peer.Exchange(conn, in, "INFO", "cluster")
-	digits, isText := strings.CutPrefix(header, "$") // which Exchange takes for an error
-	if !isText {
-		return cmp.Or(err, errors.New("INFO: "+header))
+	if _, err := conn.Write(resp.AppendCommand(nil, []string{"INFO", "cluster"})); err != nil {
+		return fmt.Errorf("INFO: %w", err)
 	}
-	size, _ := strconv.ParseInt(digits, 10, 64)
-	text, err := io.ReadAll(io.LimitReader(in, size+2))
-	if err == nil && int64(len(text)) < size {
-		err = io.ErrUnexpectedEOF
+	reply, err := resp.ReadReply(in)
+	if err != nil {
+		return fmt.Errorf("INFO: %w", err)
+	} else if reply.Kind != resp.BulkReply {
+		return fmt.Errorf("INFO: %w", peer.AnsweredError(reply.Text))
 	}
-	_, value, _ := strings.Cut(string(text), "\n"+InfoField+":")
-	value, _, _ = strings.Cut(value, "\r")
-	a.state = state(value)
-	return err
+	a.state = state(resp.ParseInfo(reply.Text).Fields[InfoField])
+	return nil
 }

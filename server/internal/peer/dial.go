@@ -11,9 +11,8 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/internal/bounded"
-	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/logging"
 	"github.com/cellserver/cellserver/server/internal/network"
 )
@@ -74,8 +73,8 @@ func (e AnsweredError) Error() string { return string(e) }
 
 // Exchange sends a command and returns the line that answers it. An answer other than a status is an AnsweredError.
 func Exchange(conn io.Writer, in *bufio.Reader, words ...string) (reply string, err error) {
-	if _, err = conn.Write(persistence.AppendCommand(nil, words)); err == nil {
-		reply, err = bounded.ReadReplyLine(in)
+	if _, err = conn.Write(resp.AppendCommand(nil, words)); err == nil {
+		reply, err = resp.ReadReplyLine(in)
 	}
 	reply = strings.TrimRight(reply, "\r\n")
 	if err == nil && !strings.HasPrefix(reply, "+") {

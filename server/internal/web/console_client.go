@@ -2,13 +2,10 @@ package web
 
 import (
 	"bufio"
-	"fmt"
-	"io"
 	"net"
-	"strconv"
 	"time"
 
-	"github.com/cellserver/cellserver/persistence"
+	"github.com/cellserver/cellserver/resp"
 )
 
 // This file lets the console run commands as a client of the server: on a connection of its own, which has the browser's address. So
@@ -78,7 +75,7 @@ type result struct {
 func (c *consoleClient) doAll(commands [][]string) []result {
 	var request []byte
 	for _, words := range commands {
-		request = persistence.AppendCommand(request, words)
+		request = resp.AppendCommand(request, words)
 	}
 	go func() { _, _ = c.Write(request) }() // the server may refuse the connection instead of reading; if this fails, so does read
 	results := make([]result, len(commands))
@@ -95,35 +92,30 @@ func (c *consoleClient) doAll(commands [][]string) []result {
 }
 
 func (c *consoleClient) read() (any, error) {
-	line, err := c.in.ReadString('\n')
+	reply, err := resp.ReadReply(c.in)
 	if err != nil {
 		return nil, err
 	}
-	kind, rest := line[0], line[1:max(1, len(line)-2)]
-	switch kind {
-	case '+':
-		return rest, nil
-	case '-':
-		return nil, errorReply(rest)
-	}
-	n, err := strconv.ParseInt(rest, 10, 64)
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("unexpected reply %q", line)
-	case kind == ':':
-		return n, nil
-	case n < 0:
+	return valueOf(reply)
+}
+
+// valueOf converts a reply for do. An error within a list, as EXEC can have one, is the error of the whole.
+func valueOf(reply resp.Reply) (value any, err error) {
+	switch reply.Kind {
+	case resp.ErrorReply:
+		return nil, errorReply(reply.Text)
+	case resp.NullReply:
 		return nil, nil
-	case kind == '$':
-		text := make([]byte, n+2)
-		_, err := io.ReadFull(c.in, text)
-		return string(text[:n]), err
-	}
-	list := make([]any, n)
-	for i := range list {
-		if list[i], err = c.read(); err != nil {
-			return nil, err
+	case resp.IntegerReply:
+		return reply.Int, nil
+	case resp.ArrayReply:
+		list := make([]any, len(reply.Elements))
+		for i, element := range reply.Elements {
+			if list[i], err = valueOf(element); err != nil {
+				return nil, err
+			}
 		}
+		return list, nil
 	}
-	return list, nil
+	return reply.Text, nil
 }

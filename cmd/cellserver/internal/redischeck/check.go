@@ -91,7 +91,7 @@ func (c *check) visitReplication(n *node) {
 	c.visit(n)
 	var addresses []string
 	if !n.isMaster() {
-		addresses = append(addresses, net.JoinHostPort(n.fields["master_host"], n.fields["master_port"]))
+		addresses = append(addresses, net.JoinHostPort(n.Fields["master_host"], n.Fields["master_port"]))
 	}
 	for _, replica := range n.numbered("slave") {
 		if replica["port"] != "0" { // a tool such as redis-cli --rdb serves no clients
@@ -107,7 +107,7 @@ func (c *check) visitReplication(n *node) {
 		}
 		// Behind a tunnel or a published port, an announced address can lead to an unrelated server,
 		// or back to this one.
-		if other.fields["master_replid"] != n.fields["master_replid"] || other.id() == n.id() {
+		if other.Fields["master_replid"] != n.Fields["master_replid"] || other.id() == n.id() {
 			c.missPeer(n, address, "it is not in sync, or another server answers there")
 		} else if !c.visited[other.id()] {
 			c.visitReplication(other)

@@ -10,6 +10,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/resp"
 )
 
 var ourCommands = command.NewTable()
@@ -51,15 +52,15 @@ func newCommandStats() commandStats {
 }
 
 func (s *commandStats) add(in info) {
-	s.uptimeSeconds = append(s.uptimeSeconds, in.number("uptime_in_seconds"))
-	s.hasRedisCell = s.hasRedisCell || slices.Contains(in.modules, "redis-cell")
-	for field, value := range in.fields {
+	s.uptimeSeconds = append(s.uptimeSeconds, in.Int("uptime_in_seconds"))
+	s.hasRedisCell = s.hasRedisCell || slices.Contains(in.Modules, "redis-cell")
+	for field, value := range in.Fields {
 		name, ok := strings.CutPrefix(strings.ToLower(field), "cmdstat_")
 		if !ok {
 			continue
 		}
 		name = strings.ReplaceAll(name, " ", "|") // Dragonfly has "acl list"
-		stats := pairs(value)
+		stats := resp.InfoPairs(value)
 		calls := number(stats["calls"]) // includes failed calls, but not rejected ones
 		shown := strings.ToUpper(strings.ReplaceAll(name, "|", " "))
 		switch ours := ourCommands.Named([]byte(name)); {
@@ -148,8 +149,8 @@ func (s *commandStats) summary() string {
 // checkModules accepts the modules that come with Redis and Valkey, since any use of them shows as
 // commands or keys. Another module may work without either, for example by authenticating clients.
 func checkModules(n *node, r *Report) {
-	names := slices.Clone(n.modules)
-	if !n.sections["modules"] { // before Redis 6
+	names := slices.Clone(n.Modules)
+	if !n.Sections["modules"] { // before Redis 6
 		modules, err := ask(n, (*rueidis.RedisMessage).ToArray, "MODULE", "LIST")
 		if err != nil {
 			r.add(kindOfFailure(err), "the modules (%v)", err)
@@ -180,14 +181,14 @@ func checkModules(n *node, r *Report) {
 
 // checkFeatures finds what the names of commands do not show.
 func checkFeatures(in info, r *Report) {
-	if functions := in.number("number_of_functions"); functions > 0 {
+	if functions := in.Int("number_of_functions"); functions > 0 {
 		r.add(otherUse, "%s from FUNCTION LOAD, which cellserver cannot run", count(functions, "function"))
 	}
-	if in.number("total_blocking_keys") > 0 { // Redis counts a BLPOP only when it returns
+	if in.Int("total_blocking_keys") > 0 { // Redis counts a BLPOP only when it returns
 		r.add(otherUse, "clients that wait for a list, a sorted set or a stream")
 	}
-	called := func(name string) bool { return number(pairs(in.fields["cmdstat_"+name])["calls"]) > 0 }
-	if in.number("tracking_total_keys")+in.number("tracking_total_prefixes") > 0 || called("client|caching") {
+	called := func(name string) bool { return number(resp.InfoPairs(in.Fields["cmdstat_"+name])["calls"]) > 0 }
+	if in.Int("tracking_total_keys")+in.Int("tracking_total_prefixes") > 0 || called("client|caching") {
 		r.add(otherUse, "clients cache values by CLIENT TRACKING, and cellserver refuses such reads, as it sends no invalidations")
 	} else if called("client|tracking") { // some clients always do in their handshake
 		r.add(note, "clients turn on CLIENT TRACKING; they must not cache values, as cellserver refuses the reads that it would track")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/keyspace"
+	"github.com/cellserver/cellserver/resp"
 )
 
 const (
@@ -76,7 +77,7 @@ func (s *keyStats) add(n *node, r *Report) {
 		}
 		maps.Copy(s.examples, sample.examples)
 	}
-	selects := number(pairs(n.fields["cmdstat_select"])["calls"]) // a limiter's keys may all have expired
+	selects := number(resp.InfoPairs(n.Fields["cmdstat_select"])["calls"]) // a limiter's keys may all have expired
 	switch {
 	case len(beyond) > 0 && n.inCluster():
 		r.add(obstacle, "keys in database %s, whereas cellserver gives cluster clients only database 0; "+
@@ -164,11 +165,13 @@ func (s *keyStats) found(why, key string) {
 // addInfo adds what INFO knows of a database that was not read to its end. It reports whether INFO
 // also shows keys of which it cannot say that cellserver would keep them.
 func (s *keyStats) addInfo(in info, db int) (doubtful bool) {
-	totals := pairs(in.fields[fmt.Sprint("db", db)])
-	if !in.sections["keysizes"] { // before Redis 8, and in Valkey
+	totals := resp.InfoPairs(in.Fields[fmt.Sprint("db", db)])
+	if !in.Sections["keysizes"] { // before Redis 8, and in Valkey
 		return number(totals["expires"]) < number(totals["keys"]) // every limit expires
 	}
-	histogram := func(name string) map[string]string { return pairs(in.fields[fmt.Sprintf("db%d_distrib_%s", db, name)]) }
+	histogram := func(name string) map[string]string {
+		return resp.InfoPairs(in.Fields[fmt.Sprintf("db%d_distrib_%s", db, name)])
+	}
 	counted := map[string]int64{}
 	for kind, name := range map[string]string{"hash": "hashes", "list": "lists", "set": "sets", "zset": "zsets"} {
 		for _, keys := range histogram(name + "_items") {

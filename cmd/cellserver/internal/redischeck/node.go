@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/redis/rueidis"
+
+	"github.com/cellserver/cellserver/resp"
 )
 
 // A node is a connection to one database of one server.
@@ -25,9 +27,9 @@ type node struct {
 // id tells servers apart. Dragonfly has no run ID.
 func (n *node) id() string {
 	if n.isMaster() {
-		return cmp.Or(n.fields["run_id"], n.fields["master_replid"], n.address)
+		return cmp.Or(n.Fields["run_id"], n.Fields["master_replid"], n.address)
 	}
-	return cmp.Or(n.fields["run_id"], n.address)
+	return cmp.Or(n.Fields["run_id"], n.address)
 }
 
 func (o Options) connect(address string, db int) (*node, error) {
@@ -106,7 +108,7 @@ func (o Options) open(address string) (*node, error) {
 	}
 	text, err := ask(n, (*rueidis.RedisMessage).ToString, "INFO", "all")
 	if err == nil {
-		n.info = parseInfo(text)
+		n.info = info{resp.ParseInfo(text)}
 		err = n.usable()
 	}
 	if err != nil {
@@ -117,14 +119,14 @@ func (o Options) open(address string) (*node, error) {
 }
 
 func (n *node) usable() error {
-	if n.sections["sentinel"] {
+	if n.Sections["sentinel"] {
 		return errors.New("it is a Sentinel; add ?master_set=NAME to the URL")
 	}
-	if n.number("loading") == 1 {
+	if n.Int("loading") == 1 {
 		return errors.New("it is still loading its data; try again later")
 	}
 	for _, section := range []string{"server", "replication", "commandstats", "keyspace"} {
-		if !n.sections[section] {
+		if !n.Sections[section] {
 			return fmt.Errorf("its INFO has no section %s", section)
 		}
 	}

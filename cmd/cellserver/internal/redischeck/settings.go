@@ -11,6 +11,7 @@ import (
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/resp"
 )
 
 // checkSettings gives each of the server's settings to cellserver's own parser.
@@ -33,7 +34,7 @@ func checkSettings(n *node, r *Report) {
 		}
 		ours := config.Default()
 		_, known := ours.Lookup(name)
-		err := ours.Load([]string{"-"}, strings.NewReader(config.Quote(name)+" "+config.Quote(settings[name])))
+		err := ours.Load([]string{"-"}, strings.NewReader(resp.Quote(name)+" "+resp.Quote(settings[name])))
 		if line, refused := errors.AsType[*config.Error](err); refused && known {
 			r.add(obstacle, "the setting %s, which you must leave out: %v", name, line.Err)
 		} else if err != nil {
@@ -75,7 +76,7 @@ var addedRules = strings.Fields("+post -post +host: -host: +stralgo -stralgo $al
 
 // checkUsers gives each user's ACL rules to cellserver's own parser.
 func checkUsers(n *node, r *Report) {
-	if major, _, _ := strings.Cut(n.fields["redis_version"], "."); number(major) < 6 {
+	if major, _, _ := strings.Cut(n.Fields["redis_version"], "."); number(major) < 6 {
 		return // it has no ACLs
 	}
 	users, err := ask(n, (*rueidis.RedisMessage).AsStrSlice, "ACL", "LIST")

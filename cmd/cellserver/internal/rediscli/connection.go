@@ -50,16 +50,11 @@ func dial(o *options) (*connection, error) {
 }
 
 // do sends a command and reads its reply.
-func (c *connection) do(words []string) (reply, error) {
-	w := resp.Writer{Version: 2}
-	w.Array(len(words))
-	for _, word := range words {
-		w.BulkString(word)
+func (c *connection) do(words []string) (resp.Reply, error) {
+	if _, err := c.Write(resp.AppendCommand(nil, words)); err != nil {
+		return resp.Reply{}, err
 	}
-	if _, err := c.Write(w.Buf); err != nil {
-		return reply{}, err
-	}
-	return readReply(c.in, 0)
+	return resp.ReadReply(c.in)
 }
 
 // reason words a network error as redis-cli does.

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/cellserver/cellserver/resp"
 )
 
 const usage = `This redis-cli sends one command, for health checks. In a Compose file, use this line:
@@ -34,7 +36,7 @@ type options struct {
 	timeout            time.Duration // 0: none
 	tls                tlsOptions
 
-	format func(reply) string
+	format func(resp.Reply) string
 
 	failOnError, warnOfPassword, expectsRedirects bool
 
@@ -43,7 +45,7 @@ type options struct {
 
 // parse reads a command line. Later options override earlier ones, also the parts of a URL.
 func parse(args []string) (*options, error) {
-	o := &options{timeout: defaultTimeout, format: reply.raw}
+	o := &options{timeout: defaultTimeout, format: raw}
 	flags := flag.NewFlagSet("", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.StringVar(&o.host, "h", "127.0.0.1", "")
@@ -59,7 +61,7 @@ func parse(args []string) (*options, error) {
 	flags.Func("t", "", o.setTimeout)
 	flags.BoolVar(&o.failOnError, "e", false, "")
 	flags.BoolVar(&o.expectsRedirects, "c", false, "")
-	for name, format := range map[string]func(reply) string{"raw": reply.raw, "no-raw": reply.formatted, "csv": reply.csv} {
+	for name, format := range map[string]func(resp.Reply) string{"raw": raw, "no-raw": formatted, "csv": csv} {
 		flags.BoolFunc(name, "", func(string) error { o.format = format; return nil })
 	}
 	quiet := flags.Bool("no-auth-warning", false, "")

@@ -7,6 +7,8 @@ import (
 	"io"
 	"strconv"
 	"strings"
+
+	"github.com/cellserver/cellserver/resp"
 )
 
 // Run runs redis-cli with the arguments, and returns its exit code.
@@ -35,14 +37,14 @@ func Run(args []string, stdout, stderr io.Writer) int {
 	case err != nil:
 		fmt.Fprintln(stderr, "Error:", reason(err))
 		return 1
-	case o.expectsRedirects && r.kind == errorReply && (strings.HasPrefix(r.text, "MOVED ") || strings.HasPrefix(r.text, "ASK ")):
-		fmt.Fprintln(stderr, "redis-cli: this redis-cli follows no redirect, so use the standalone-port:", r.text)
+	case o.expectsRedirects && r.Kind == resp.ErrorReply && (strings.HasPrefix(r.Text, "MOVED ") || strings.HasPrefix(r.Text, "ASK ")):
+		fmt.Fprintln(stderr, "redis-cli: this redis-cli follows no redirect, so use the standalone-port:", r.Text)
 		return 1
-	case r.kind == errorReply && o.failOnError:
-		fmt.Fprintln(stderr, r.text)
+	case r.Kind == resp.ErrorReply && o.failOnError:
+		fmt.Fprintln(stderr, r.Text)
 		return 1
 	case o.commandIs(reportCommands...):
-		fmt.Fprint(stdout, r.raw())
+		fmt.Fprint(stdout, raw(r))
 	default:
 		fmt.Fprintln(stdout, o.format(r))
 	}
@@ -50,7 +52,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 }
 
 // send logs in and selects the database, as far as the server agrees, and then sends the command.
-func send(c *connection, o *options, stderr io.Writer) (reply, error) {
+func send(c *connection, o *options, stderr io.Writer) (resp.Reply, error) {
 	type step struct {
 		name  string
 		words []string
@@ -70,8 +72,8 @@ func send(c *connection, o *options, stderr io.Writer) (reply, error) {
 		if err != nil {
 			return r, err
 		}
-		if r.kind == errorReply {
-			fmt.Fprintf(stderr, "%s failed: %s\n", s.name, r.text)
+		if r.Kind == resp.ErrorReply {
+			fmt.Fprintf(stderr, "%s failed: %s\n", s.name, r.Text)
 			if o.db != 0 && !o.commandIs("ping") {
 				return r, errors.New("the command was not sent, because it would run in database 0")
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/resp"
 )
 
 // wantFailure also checks that no password is printed, and nothing that grep would take for success.
@@ -48,7 +49,7 @@ func TestBrokenServers(t *testing.T) {
 		{"-t 0.05 --tls", "", "Could not connect"},
 		{"", "HTTP/1.1 400 Bad Request\r\n", "unexpected reply"},
 		{"", "$99999999999\r\n", "unexpected reply"},
-		{"", strings.Repeat("*1\r\n", maxDepth+1), "unexpected reply"},
+		{"", strings.Repeat("*1\r\n", resp.MaxReplyDepth+1), "unexpected reply"},
 		{"-n 1 del", "-ERR SELECT is not allowed in cluster mode\r\n:1\r\n", "was not sent"},
 		{"-c", "-MOVED 1 127.0.0.1:1\r\n", "follows no redirect"},
 		{"", "\n", "unexpected reply"},
@@ -66,7 +67,7 @@ func TestOtherCommands(t *testing.T) {
 		{"--raw incr ping", ":1\r\n", "1\n"},
 		{"--csv SENTINEL get-master-addr-by-name mymaster", "*2\r\n$8\r\n10.0.0.1\r\n$4\r\n6379\r\n", "\"10.0.0.1\",\"6379\"\n"},
 		{"--no-raw CLUSTER INFO", "$6\r\na:ok\r\n\r\n", "a:ok\r\n"},
-		{"role", strings.Repeat("*1\r\n", maxDepth) + "+master\r\n", "master\n"},
+		{"role", strings.Repeat("*1\r\n", resp.MaxReplyDepth) + "+master\r\n", "master\n"},
 		{"shutdown nosave", "", ""},
 	} {
 		address := testenv.ServeOnLoopback(t, func(conn net.Conn) {

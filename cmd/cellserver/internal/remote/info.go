@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
+	"github.com/cellserver/cellserver/resp"
 )
 
 // Info has the fields of a reply to INFO.
@@ -21,11 +22,9 @@ func (s *Session) Info(address string) (Info, error) {
 	if err != nil {
 		return nil, err
 	}
-	info := Info{}
-	for line := range strings.Lines(text) {
-		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
-			info[name] = term.Safe(value)
-		}
+	info := Info(resp.ParseInfo(text).Fields)
+	for name, value := range info {
+		info[name] = term.Safe(value)
 	}
 	if info["redis_mode"] == "sentinel" {
 		return nil, &ReplyError{"ERR", "it is a Sentinel, so add ?master_set=NAME to the URL"}
@@ -42,10 +41,7 @@ func (s *Session) text(address string, words ...string) (string, error) {
 }
 
 // Int returns a field's number, or 0 if there is no such field.
-func (in Info) Int(name string) int64 {
-	n, _ := strconv.ParseInt(in[name], 10, 64)
-	return n
-}
+func (in Info) Int(name string) int64 { return resp.Info{Fields: in}.Int(name) }
 
 // List returns the fields whose names are a prefix and 0, 1, 2 and so on.
 func (in Info) List(prefix string) (values []string) {
