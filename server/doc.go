@@ -3,7 +3,7 @@
 // neither a loop nor a connection is in the packages in server/internal, none of which imports this
 // one. What a limiter answers, how keys are kept and how files are written is decided further below.
 //
-// The glossary in ARCHITECTURE.md explains this package's own words, such as bustle and parting.
+// docs/dev/glossary.md explains this package's own words, such as bustle and parting.
 //
 // # Loops and shards
 //
