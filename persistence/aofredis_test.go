@@ -127,7 +127,7 @@ func TestWeLoadRedisLog(t *testing.T) {
 			if c.name == "named otherwise" {
 				at.DirName, at.FileName = "log files", "a log"
 			}
-			got := newState()
+			got := newLimitsState()
 			loaded, err := LoadLog(at, loadOptions, got)
 			if err != nil {
 				t.Fatal(err)
@@ -136,6 +136,16 @@ func TestWeLoadRedisLog(t *testing.T) {
 			// text, compressed, hll and volatile; visits, lock, stamp and seen; in commands hll is set by PFADD, and binary by SETRANGE
 			if loaded.OtherStrings < 7 || loaded.OtherCommands+loaded.OtherTypes == 0 || loaded.TornFile != "" || !strings.Contains(loaded.Warning(), "left out: ") {
 				t.Errorf("%+v", loaded)
+			}
+
+			got = newState()
+			_, err = LoadLog(at, loadOptions, got)
+			must(t, err)
+			sameValues(t, got.tats, want.tats)
+			for key, value := range map[string]string{"text": "no TAT", "visits": "42", "compressed": strings.Repeat("abc", 1000)} {
+				if found := got.texts[place{0, key}]; found != (text{value, NoExpiry}) {
+					t.Errorf("with strings, %s is %.40v, want %.40s", key, found, value)
+				}
 			}
 		})
 	}

@@ -47,7 +47,7 @@ func wordsOf(line string) (words [][]byte) {
 // atClock are the times of a replica.
 func atClock(nanos int64) Times { return Times{NowNanos: nanos, FromNanos: nanos, CallNanos: nanos} }
 
-// TestApplier: the outcome of each command, and what is reported about it.
+// TestApplier: the outcome of each command, and what is reported about it, under limits-only. TestStringCommands has the strings.
 func TestApplier(t *testing.T) {
 	tat, bare := withExpiry(later), fmt.Sprint(later)
 	longKey := strings.Repeat("x", MaxKeyBytes+1)
@@ -76,7 +76,7 @@ func TestApplier(t *testing.T) {
 		{"invalid database", []string{"SET k " + tat, "SELECT -1", "DEL k", "SWAPDB 0 x"},
 			[]string{"stored: set", "no database: select", "applied: del", "no database: swapdb"}, map[place]int64{k: later}, nil, false},
 		{"swap with no such database", []string{"SET k " + tat, "SWAPDB 0 16"}, []string{"stored: set", "no database: swapdb"}, nil, nil, false},
-		{"move without Lookup", []string{"SET k " + tat, "MOVE k 1"}, []string{"stored: set", "unknown: MOVE"}, map[place]int64{k: later}, nil, false},
+		{"move", []string{"SET k " + tat, "MOVE k 1"}, []string{"stored: set", "stored: move"}, map[place]int64{{1, "k"}: later}, nil, false},
 		{"expiry by a later command", []string{"SET k " + bare, fmt.Sprint("PEXPIREAT k ", later/1e6)},
 			[]string{"applied: set", "stored: pexpireat"}, map[place]int64{k: later}, nil, false},
 		{"expiry that has passed", []string{"SET k " + tat, "PEXPIREAT k " + past}, []string{"stored: set", "applied: pexpireat"}, nil, nil, false},
@@ -94,7 +94,7 @@ func TestApplier(t *testing.T) {
 		{"transaction without its end", []string{"MULTI", "SET k " + tat, "MULTI"}, nil, nil, nil, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			notes, got := &told{}, newState()
+			notes, got := &told{}, newLimitsState()
 			a := NewApplier(16, got, notes.tell)
 			a.Source = "here"
 			a.Begin = func() { notes.lines = append(notes.lines, "begin") }
@@ -157,7 +157,7 @@ func TestApplierError(t *testing.T) {
 
 // TestApplierRestart: a transaction that is open is dropped, and strings wait on for their expiry with the source that they had.
 func TestApplierRestart(t *testing.T) {
-	notes, got := &told{}, newState()
+	notes, got := &told{}, newLimitsState()
 	a := NewApplier(16, got, notes.tell)
 	a.Source = "first"
 	for _, command := range []string{"SELECT 2", fmt.Sprint("SET k ", later), "SET counter 42", "MULTI", "DEL k"} {

@@ -40,7 +40,7 @@ func BenchmarkRDB(b *testing.B) {
 	b.Run("read", func(b *testing.B) {
 		b.SetBytes(int64(file.Len()))
 		for b.Loop() {
-			_, _, err := ReadRDB(bytes.NewReader(file.Bytes()), RDBOptions{NowNanos: now, Databases: 16}, func(int, []byte, int64) {})
+			_, _, err := ReadRDBInto(bytes.NewReader(file.Bytes()), RDBOptions{NowNanos: now, Databases: 16}, discardAll)
 			must(b, err)
 		}
 		b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/benchKeys, "ns/entry")
@@ -93,7 +93,7 @@ func BenchmarkLog(b *testing.B) {
 	must(b, s.log.Close())
 	b.Run("load", func(b *testing.B) {
 		for b.Loop() {
-			if _, err := LoadLog(at, loadOptions, nothing{}); err != nil {
+			if _, err := LoadLog(at, loadOptions, discardAll); err != nil {
 				b.Fatal(err)
 			}
 		}

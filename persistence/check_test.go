@@ -19,7 +19,7 @@ var checkOptions = LoadOptions{NowNanos: now, Databases: 16}
 // checked checks a path and wants one report.
 func checked(t testing.TB, fsys vfs.FS, path string, fix bool) Checked {
 	t.Helper()
-	reports, err := Check(fsys, path, fix, checkOptions)
+	reports, err := CheckInto(fsys, path, fix, checkOptions, discardAll)
 	if err != nil || len(reports) != 1 {
 		t.Fatal(reports, err)
 	}
@@ -60,7 +60,7 @@ func TestCheckTornTail(t *testing.T) {
 	}
 	putFile(t, s.disk, "appendonlydir", path, content[:len(content)-1])
 	failOn(s.disk, vfs.OpSync, ".torn.3")
-	if _, err := Check(s.disk, path, true, checkOptions); !errors.Is(err, syscall.EIO) {
+	if _, err := CheckInto(s.disk, path, true, checkOptions, discardAll); !errors.Is(err, syscall.EIO) {
 		t.Error(err)
 	}
 	if got := readFile(t, s.disk, path); string(got) != content[:len(content)-1] {
@@ -147,7 +147,7 @@ func TestEmptyFilesOfALog(t *testing.T) {
 	if _, err := LoadLog(at, checkOptions, newState()); err != nil {
 		t.Error(err)
 	}
-	reports, err := Check(at.FS, at.manifestPath(), false, checkOptions)
+	reports, err := CheckInto(at.FS, at.manifestPath(), false, checkOptions, discardAll)
 	if err != nil || len(reports) != 2 || reports[0].Err != nil || reports[1].Err != nil {
 		t.Error(reports, err)
 	}
@@ -161,7 +161,7 @@ func TestCheckManifest(t *testing.T) {
 	must(t, s.rewrite())
 	s.set(0, "last", later)
 	must(t, s.pass())
-	reports, err := Check(s.disk, s.place.manifestPath(), false, checkOptions)
+	reports, err := CheckInto(s.disk, s.place.manifestPath(), false, checkOptions, discardAll)
 	if err != nil || len(reports) != 2 || reports[0].Loaded.Entries != 3 || reports[1].Loaded.Records != 1 || reports[0].Err != nil || reports[1].Err != nil {
 		t.Fatal(reports, err)
 	}
@@ -172,7 +172,7 @@ func TestCheckManifest(t *testing.T) {
 	at := logOf(t, respOf("SET a "+tat)+"*3\r\n")
 	putFile(t, at.FS, "appendonlydir", at.manifestPath(), "file appendonly.aof.1.incr.aof seq 1 type i\nfile appendonly.aof.2.incr.aof seq 2 type i\n")
 	putFile(t, at.FS, "appendonlydir", at.path("appendonly.aof.2.incr.aof"), respOf("SET b "+tat)+"*3\r\n")
-	reports, err = Check(at.FS, at.manifestPath(), true, checkOptions)
+	reports, err = CheckInto(at.FS, at.manifestPath(), true, checkOptions, discardAll)
 	if err != nil || !errors.Is(reports[0].Err, ErrDamage) || reports[1].Err != nil || reports[1].Copy == "" {
 		t.Error(reports, err)
 	}
@@ -180,7 +180,7 @@ func TestCheckManifest(t *testing.T) {
 	if c := checked(t, at.FS, at.path("appendonly.aof.2.incr.aof"), false); !strings.Contains(c.String(), "0 entries, 1 commands: Data file was created with a Redis server configured to handle more than 16 databases") {
 		t.Error(c.String())
 	}
-	if _, err := Check(at.FS, "absent", false, checkOptions); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := CheckInto(at.FS, "absent", false, checkOptions, discardAll); !errors.Is(err, fs.ErrNotExist) {
 		t.Error(err)
 	}
 }
@@ -241,15 +241,15 @@ func TestCheckAgreesWithAStart(t *testing.T) {
 		if manifest != "" {
 			putFile(t, disk, "appendonlydir", path, manifest)
 		}
-		for _, strict := range []bool{false, true} {
-			options := checkOptions
-			options.Strict = strict
-			load := func() (*Loaded, error) { return LoadLog(at, options, newState()) }
+		for _, c := range []struct{ strict, limitsOnly bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
+			options, server := checkOptions, newState()
+			options.Strict, server.limitsOnly = c.strict, c.limitsOnly
+			load := func() (*Loaded, error) { return LoadLog(at, options, server) }
 			if path == "dump.rdb" {
-				load = func() (*Loaded, error) { return LoadSnapshot(disk, path, options, newState()) }
+				load = func() (*Loaded, error) { return LoadSnapshot(disk, path, options, server) }
 			}
 			loaded, wrong := load()
-			reports, err := Check(disk, path, false, options)
+			reports, err := CheckInto(disk, path, false, options, DiscardLike(server.KeepsString))
 			must(t, err)
 			var sum Loaded
 			var found error
@@ -258,10 +258,10 @@ func TestCheckAgreesWithAStart(t *testing.T) {
 				found = cmp.Or(found, reports[i].Err)
 			}
 			if (wrong != nil) != (found != nil) || errors.Is(wrong, errStrict) != errors.Is(found, errStrict) {
-				t.Errorf("%s, strict %v: a start says %v, check %v", name, strict, wrong, found)
+				t.Errorf("%s, %+v: a start says %v, check %v", name, c, wrong, found)
 			}
 			if wrong == nil && counts(loaded) != counts(&sum) {
-				t.Errorf("%s: a start finds %s, check %s", name, counts(loaded), counts(&sum))
+				t.Errorf("%s, %+v: a start finds %s, check %s", name, c, counts(loaded), counts(&sum))
 			}
 		}
 	}
@@ -281,7 +281,7 @@ func counts(l *Loaded) string {
 	return fmt.Sprint(l.Entries, " entries, ", l.Expired, " expired, ", l.Records, " commands, ", l.Throttles, " calls, clock ", l.ClockNanos, ", ", l.Warning())
 }
 
-// TestStrictSaysWhatItRefuses: by name where it has one.
+// TestStrictSaysWhatItRefuses: by name where it has one. The server has limits-only.
 func TestStrictSaysWhatItRefuses(t *testing.T) {
 	long := strings.Repeat("x", MaxKeyBytes+1)
 	keys := "it holds keys that are not limiter keys, and strict-load refuses them: "
@@ -302,9 +302,9 @@ func TestStrictSaysWhatItRefuses(t *testing.T) {
 		options.Strict = true
 		var err error
 		if c.file == "dump.rdb" {
-			_, err = LoadSnapshot(disk, c.file, options, newState())
+			_, err = LoadSnapshot(disk, c.file, options, newLimitsState())
 		} else {
-			_, err = LoadLog(onDisk(disk), options, newState())
+			_, err = LoadLog(onDisk(disk), options, newLimitsState())
 		}
 		if !errors.Is(err, errStrict) || !strings.HasPrefix(err.Error(), c.file) || !strings.HasSuffix(err.Error(), ": "+c.want) {
 			t.Errorf("%.60q: %v", c.content, err)

@@ -1,12 +1,9 @@
 package persistence
 
 import (
-	"fmt"
-	"maps"
 	"slices"
 	"testing"
 
-	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -14,69 +11,6 @@ func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-// place is a name in a database.
-type place struct {
-	db  int
-	key string
-}
-
-// state is a keyspace, and a Sink.
-type state struct {
-	tats  map[place]int64
-	calls []string // of Throttle
-}
-
-func newState() *state { return &state{tats: map[place]int64{}} }
-
-func (s *state) Store(db int, key []byte, tatNanos int64) { s.tats[place{db, string(key)}] = tatNanos }
-func (s *state) Delete(db int, key []byte)                { delete(s.tats, place{db, string(key)}) }
-
-func (s *state) Flush(db int) {
-	maps.DeleteFunc(s.tats, func(p place, _ int64) bool { return p.db == db })
-}
-
-func (s *state) Swap(a, b int) {
-	swapped := map[place]int64{}
-	for p, tat := range s.tats {
-		switch p.db {
-		case a:
-			p.db = b
-		case b:
-			p.db = a
-		}
-		swapped[p] = tat
-	}
-	s.tats = swapped
-}
-
-func (s *state) Throttle(db int, key []byte, limit *gcra.Limit, quantity, atNanos int64) {
-	s.calls = append(s.calls, fmt.Sprintf("%d %s %d %d %d %d at %d", db, key, limit.MaxBurst, limit.Count, limit.Period, quantity, atNanos))
-}
-
-// names returns the places in order.
-func (s *state) names() []place {
-	return slices.SortedFunc(maps.Keys(s.tats), func(a, b place) int {
-		if a.db != b.db {
-			return a.db - b.db
-		}
-		return slices.Compare([]byte(a.key), []byte(b.key))
-	})
-}
-
-func sameState(t testing.TB, got, want *state) {
-	t.Helper()
-	for p, tat := range want.tats {
-		if got.tats[p] != tat {
-			t.Errorf("%.60v has %d, want %d", p, got.tats[p], tat)
-		}
-	}
-	for p, tat := range got.tats {
-		if _, wanted := want.tats[p]; !wanted {
-			t.Errorf("%.60v has %d and should not be there", p, tat)
-		}
 	}
 }
 
@@ -188,7 +122,11 @@ func (s *shop) rewrite() error {
 		return err
 	}
 	for _, p := range s.state.names() {
-		if err := r.Write(p.db, AppendEntry(nil, []byte(p.key), s.state.tats[p])); err != nil {
+		entry := AppendEntry(nil, []byte(p.key), s.state.tats[p])
+		if found, isText := s.state.texts[p]; isText {
+			entry = AppendStringEntry(nil, []byte(p.key), []byte(found.value), found.expiry)
+		}
+		if err := r.Write(p.db, entry); err != nil {
 			r.Abort(err)
 			return err
 		}

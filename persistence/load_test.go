@@ -43,6 +43,7 @@ func logOf(t testing.TB, content string) Place {
 // withExpiry is a TAT and its expiry, as SET takes them.
 func withExpiry(tat int64) string { return fmt.Sprint(tat, " PXAT ", ExpiryMillis(tat)) }
 
+// TestLoadCommands loads under limits-only, and then with strings, which keeps what was left out as one.
 func TestLoadCommands(t *testing.T) {
 	bare, tat := fmt.Sprint(later), withExpiry(later)
 	k := place{0, "k"}
@@ -125,7 +126,7 @@ func TestLoadCommands(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			at := logOf(t, respOf(c.lines...))
-			got, want := newState(), newState()
+			got, want := newLimitsState(), newState()
 			for p, tat := range c.want {
 				if tat != 0 {
 					want.tats[p] = tat
@@ -139,8 +140,21 @@ func TestLoadCommands(t *testing.T) {
 			}
 			options := loadOptions
 			options.Strict = true
-			if _, err := LoadLog(at, options, newState()); (err != nil) != (c.count != nil) || err != nil && !errors.Is(err, errStrict) {
+			if _, err := LoadLog(at, options, newLimitsState()); (err != nil) != (c.count != nil) || err != nil && !errors.Is(err, errStrict) {
 				t.Errorf("strict: %v", err)
+			}
+
+			// With strings, a TAT whose key gets another expiry becomes a string, as it is in Redis.
+			wantTexts := int(loaded.OtherStrings)
+			if c.name == "pexpire" || c.name == "pexpireat to come" {
+				wantTexts, want.tats = 1, nil
+			}
+			got = newState()
+			loaded, err = LoadLog(at, loadOptions, got)
+			must(t, err)
+			sameValues(t, got.tats, want.tats)
+			if len(got.texts) != wantTexts || loaded.OtherStrings != 0 {
+				t.Errorf("with strings: kept %v, want %d; %s", got.texts, wantTexts, loaded.Warning())
 			}
 		})
 	}
@@ -201,7 +215,7 @@ func TestLoadRestore(t *testing.T) {
 		for _, word := range words {
 			content += string(resp.AppendBulk(nil, []byte(word)))
 		}
-		got := newState()
+		got := newLimitsState()
 		loaded, err := LoadLog(logOf(t, respOf("SET k "+withExpiry(later+1))+content), loadOptions, got)
 		must(t, err)
 		if warning := loaded.Warning(); warning != c.warning || (got.tats[place{0, "k"}] == later) != c.alive || len(got.tats) > 1 {
@@ -272,7 +286,7 @@ func TestTimeHoldsPerLog(t *testing.T) {
 		if _, err := LoadLog(at, options, newState()); (err != nil) != (c.warning != "") || err != nil && (!errors.Is(err, errStrict) || !strings.Contains(err.Error(), "appendonlydir")) {
 			t.Errorf("%s, strict: %v", c.name, err)
 		}
-		reports, err := Check(at.FS, at.manifestPath(), false, checkOptions)
+		reports, err := CheckInto(at.FS, at.manifestPath(), false, checkOptions, discardAll)
 		must(t, err)
 		told := ""
 		for i := range reports {
@@ -332,7 +346,7 @@ func TestWaitingIsBounded(t *testing.T) {
 			content = append(content, respOf(fmt.Sprint("SET k", i, " ", later), fmt.Sprint("PEXPIREAT k", i, " ", later/1e6))...)
 		}
 	}
-	got := newState()
+	got := newLimitsState()
 	h := &newHistory(loadOptions).applier.strings
 	loaded, err := LoadLog(logOf(t, string(content)), loadOptions, got)
 	must(t, err)
@@ -653,7 +667,7 @@ func FuzzLoadLog(f *testing.F) {
 	f.Add(append(e.buf, e.buf...))
 	f.Fuzz(func(t *testing.T, content []byte) {
 		at := logOf(t, string(content))
-		_, _ = LoadLog(at, loadOptions, newStringState()) // which panics at what it cannot keep
+		_, _ = LoadLog(at, loadOptions, newLimitsState()) // which panics at what it cannot keep
 		first := newState()
 		loaded, err := LoadLog(at, loadOptions, first)
 		if err != nil {

@@ -14,75 +14,6 @@ import (
 
 const nowMs = now / 1e6
 
-// text is a value with its expiry.
-type text struct {
-	value  string
-	expiry int64
-}
-
-// stringState is a StringSink that forgets a key at its expiry.
-type stringState struct {
-	*state
-	texts      map[place]text
-	now        int64
-	limitsOnly bool // it keeps only values that begin with "state"
-}
-
-func newStringState() *stringState {
-	return &stringState{state: newState(), texts: map[place]text{}, now: now}
-}
-
-func (s *stringState) KeepsString(value []byte) bool {
-	return !s.limitsOnly || bytes.HasPrefix(value, []byte("state"))
-}
-
-func (s *stringState) Store(db int, key []byte, tatNanos int64) {
-	s.Delete(db, key)
-	s.state.Store(db, key, tatNanos)
-}
-
-func (s *stringState) StoreString(db int, key, value []byte, expiry int64) {
-	if len(value) > MaxStringBytes || len(key) > MaxKeyBytes || db >= 16 || expired(expiry, s.now) {
-		panic(fmt.Sprintf("StoreString(%d, %.20q, %.20q, %d)", db, key, value, expiry))
-	}
-	s.Delete(db, key)
-	s.texts[place{db, string(key)}] = text{string(value), expiry}
-}
-
-func (s *stringState) LookupString(db int, key []byte) ([]byte, int64, bool) {
-	if tat := s.tats[place{db, string(key)}]; tat > s.now {
-		return strconv.AppendInt(nil, tat, 10), ExpiryMillis(tat), true
-	}
-	found, exists := s.texts[place{db, string(key)}]
-	return []byte(found.value), found.expiry, exists && !expired(found.expiry, s.now)
-}
-
-func (s *stringState) Delete(db int, key []byte) {
-	s.state.Delete(db, key)
-	delete(s.texts, place{db, string(key)})
-}
-
-func (s *stringState) Flush(db int) {
-	s.state.Flush(db)
-	maps.DeleteFunc(s.texts, func(p place, _ text) bool { return p.db == db })
-}
-
-func (s *stringState) Swap(a, b int) {
-	s.state.Swap(a, b)
-	s.texts = swapTexts(s.texts, a, b)
-}
-
-func swapTexts(texts map[place]text, a, b int) map[place]text {
-	swapped := map[place]text{}
-	for p, found := range texts {
-		if p.db == a || p.db == b {
-			p.db = a + b - p.db
-		}
-		swapped[p] = found
-	}
-	return swapped
-}
-
 func liveTexts(texts map[place]text, nowNanos int64) map[place]text {
 	live := maps.Clone(texts)
 	maps.DeleteFunc(live, func(_ place, found text) bool { return expired(found.expiry, nowNanos) })
@@ -90,7 +21,7 @@ func liveTexts(texts map[place]text, nowNanos int64) map[place]text {
 }
 
 // show describes the key k, with its expiry in milliseconds from now.
-func (s *stringState) show() string {
+func (s *state) show() string {
 	found, exists := s.texts[place{0, "k"}]
 	switch {
 	case s.tats[place{0, "k"}] != 0:
@@ -175,13 +106,13 @@ func TestStringCommands(t *testing.T) {
 		{limitsOnly: true, commands: "INCR k", want: "gone", reported: true},
 	} {
 		lines := strings.Split(words.Replace(c.commands), ";")
-		check := func(from string, s *stringState, reported bool) {
+		check := func(from string, s *state, reported bool) {
 			t.Helper()
 			if got := s.show(); got != words.Replace(c.want) || reported != c.reported {
 				t.Errorf("%s, from %s: k is %.40q, want %q; reported: %v", c.commands, from, got, c.want, reported)
 			}
 		}
-		streamed, logged, reported := newStringState(), newStringState(), false
+		streamed, logged, reported := newState(), newState(), false
 		streamed.limitsOnly, logged.limitsOnly = c.limitsOnly, c.limitsOnly
 		a := NewApplier(16, streamed, func(e Event) error {
 			reported = reported || e.Outcome >= LongKey
@@ -209,7 +140,7 @@ func TestStringCommands(t *testing.T) {
 
 func TestRestoreOfStrings(t *testing.T) {
 	for _, length := range []int{0, 100, MaxStringBytes, MaxStringBytes + 1} {
-		s, value := newStringState(), strings.Repeat("x", length)
+		s, value := newState(), strings.Repeat("x", length)
 		var outcomes []Outcome
 		a := NewApplier(16, s, func(e Event) error { outcomes = append(outcomes, e.Outcome); return nil })
 		must(t, a.Apply(wordsOf("SET k old"), atClock(now)))
@@ -259,7 +190,7 @@ func (m *redisModel) step(random *rand.Rand) {
 	case choice < 11:
 		found.value, line = "7", "SET "+p.key+" 7 KEEPTTL"
 	case choice < 12:
-		m.keys, m.log = swapTexts(m.keys, 0, 1), append(m.log, "SWAPDB 0 1")
+		m.keys, m.log = swapped(m.keys, 0, 1), append(m.log, "SWAPDB 0 1")
 		return
 	case !exists:
 		return
@@ -291,7 +222,7 @@ func TestCountersOfALaggingReplica(t *testing.T) {
 		base := rdbFile(10, entries)
 		m.log = nil
 
-		replica := newStringState()
+		replica := newState()
 		replica.now = (m.nowMs + lagMs) * 1e6
 		a := NewApplier(16, replica, func(Event) error { return nil })
 		_, _, err := ReadRDBInto(bytes.NewReader(base), RDBOptions{NowNanos: replica.now, Databases: 16, Shadow: a.Shadow}, replica)
@@ -308,7 +239,7 @@ func TestCountersOfALaggingReplica(t *testing.T) {
 			}
 		}
 
-		restarted := newStringState()
+		restarted := newState()
 		restarted.now = replica.now
 		_, err = LoadLog(logOf(t, string(base)+respOf(m.log...)), LoadOptions{NowNanos: replica.now, Databases: 16, Strict: true}, restarted)
 		if must(t, err); !maps.Equal(restarted.texts, liveTexts(m.keys, replica.now)) {
@@ -346,7 +277,7 @@ func TestAppendAfterAnIncompleteSnapshot(t *testing.T) {
 	for leftOut, want := range map[bool]string{false: "end", true: "gone"} {
 		var file bytes.Buffer
 		must(t, NewRDBWriter(&file, RDBHeader{ClockNanos: now, Stream: StreamPlace{ID: strings.Repeat("1", 40), LeftOut: leftOut}}).Close())
-		s := newStringState()
+		s := newState()
 		a := NewApplier(16, s, func(Event) error { return nil })
 		_, _, err := ReadRDBInto(&file, RDBOptions{NowNanos: now, Databases: 16, Shadow: a.Shadow}, s)
 		must(t, err)
@@ -368,7 +299,7 @@ func TestStringsInRDB(t *testing.T) {
 	entries = AppendStringEntry(entries, []byte("long"), make([]byte, MaxStringBytes+1), NoExpiry)
 	entries = AppendStringEntry(entries, []byte("expired"), []byte("v"), nowMs-1)
 	entries = AppendEntry(AppendEntry(entries, []byte("passed"), now-5), []byte("tat"), later)
-	file, s := rdbFile(10, entries), newStringState()
+	file, s := rdbFile(10, entries), newState()
 	found, _, err := ReadRDBInto(bytes.NewReader(file), RDBOptions{NowNanos: now, Databases: 16}, s)
 	if must(t, err); !maps.Equal(s.texts, want) || len(s.tats) != 1 {
 		t.Errorf("%.30v, %v", s.texts, s.tats)
@@ -386,7 +317,7 @@ func TestStringsInRDB(t *testing.T) {
 // TestLogKeepsStrings makes seeded changes of every kind, and merges batches as a failing disk does.
 func TestLogKeepsStrings(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
-	s, want := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always}), newStringState()
+	s, want := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always}), newState()
 	for i := range 4000 {
 		db, key := random.IntN(3), fmt.Sprint(random.IntN(40))
 		switch choice := random.IntN(400); {
@@ -410,12 +341,12 @@ func TestLogKeepsStrings(t *testing.T) {
 			s.shard(key).batch = merged
 		case choice < 398:
 			must(t, s.pass())
-			got := newStringState()
+			got := newState()
 			_, err := LoadLog(s.place, loadOptions, got)
-			if must(t, err); !maps.Equal(got.texts, want.texts) {
-				t.Fatalf("step %d: the strings differ", i)
+			must(t, err)
+			if sameState(t, got, want); t.Failed() {
+				t.Fatalf("after step %d", i)
 			}
-			sameState(t, got.state, want.state)
 		}
 	}
 }
@@ -447,7 +378,7 @@ func FuzzStringCommands(f *testing.F) {
 	f.Add("SET k 1 PX 5;INCRBY k 2;APPEND k x;SETRANGE k 16383 ab;SETBIT j 9 1;RENAME j k;PERSIST k", false)
 	f.Add("MSETEX 1 k state KEEPTTL;COPY k j DB 20;EVAL s -1;SORT k STORE;BITOP NOT k;SWAPDB 0 1", true)
 	f.Fuzz(func(t *testing.T, commands string, limitsOnly bool) {
-		s := newStringState()
+		s := newState()
 		s.limitsOnly = limitsOnly
 		a := NewApplier(16, s, func(Event) error { return nil })
 		for line := range strings.SplitSeq(commands, ";") {
