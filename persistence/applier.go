@@ -19,9 +19,6 @@ type Applier struct {
 	Begin, End func()
 	// Source says where the current commands come from, for Event.
 	Source any
-	// Lookup, if set, returns the TAT that the sink has for a key. MOVE, COPY and RENAME need it, and
-	// are Unknown without it, unless the sink is a [StringSink].
-	Lookup func(db int, key []byte) (tatNanos int64, found bool)
 	// Shadow is empty at first. It may be replaced by the one that the history has had so far.
 	Shadow *Shadow
 	// ChangeScripts, if set, gets the changes to the stored scripts, of which tell hears nothing.
@@ -36,9 +33,8 @@ type Applier struct {
 	scripts     scriptlog.Decoder
 	name        []byte // buffer for a name
 
-	keeper  StringSink // Sink, if it is one
-	edited  []byte     // buffer for a value
-	longKey []byte     // that the current command has left out, if that is not its first argument
+	edited  []byte // buffer for a value
+	longKey []byte // that the current command has left out, if that is not its first argument
 }
 
 // NewApplier returns an Applier that is in database 0. It calls tell after every command except MULTI and EXEC, and for every
@@ -73,7 +69,7 @@ const (
 	OtherType                  // RESTORE of a type other than string, which has deleted the key
 	OtherString                // a string waited in vain for the expiry of a limiter key. This is reported later, in an event of its own. Or RESTORE of a string too long
 	NoDatabase                 // the command names a database that does not exist, or writes a key while one is selected
-	Unknown                    // a command that is not applied, or not with these arguments. A StringSink has lost the strings that it changes
+	Unknown                    // a command that is not applied, or not with these arguments. The sink has lost the strings that it changes
 )
 
 // An Event reports what became of a command. The words are valid until tell returns.

@@ -54,11 +54,7 @@ func (a *Applier) apply(name []byte, words [][]byte, at Times) error {
 	if a.ChangeScripts != nil && a.applyToScripts(name, words) {
 		return nil
 	}
-	a.keeper, _ = a.Sink.(StringSink)
 	command := appliedCommands[string(name)]
-	if command == nil && a.keeper != nil {
-		command = stringCommands[string(name)]
-	}
 	if command == nil || len(words) < command.minWords {
 		return a.tell(Event{Outcome: Unknown, Words: words, Source: a.Source})
 	}

@@ -28,7 +28,7 @@ const (
 )
 
 // appliedCommands are the rows by their names.
-var appliedCommands = byName(
+var appliedCommands = byName(append(unappliedRows(),
 	&appliedCommand{"select", 2, anyDatabase, (*Applier).selectDB},
 	&appliedCommand{"set", 3, writesSelected, (*Applier).set},
 	&appliedCommand{"setex", 4, writesSelected, setWithTTL(1000)},
@@ -49,7 +49,23 @@ var appliedCommands = byName(
 	&appliedCommand{"expireat", 3, removesSelected, expire(1000, false)},
 	&appliedCommand{"pexpireat", 3, removesSelected, expire(1, false)},
 	&appliedCommand{"cl.throttle", 1, writesSelected, (*Applier).throttle},
-)
+	&appliedCommand{"setnx", 3, writesSelected, (*Applier).setPlain},
+	&appliedCommand{"getset", 3, writesSelected, (*Applier).setPlain},
+	&appliedCommand{"mset", 3, writesSelected, (*Applier).mset},
+	&appliedCommand{"msetnx", 3, writesSelected, (*Applier).mset},
+	&appliedCommand{"msetex", 4, writesSelected, (*Applier).msetex},
+	&appliedCommand{"incr", 2, writesSelected, change(addTo(1))},
+	&appliedCommand{"decr", 2, writesSelected, change(addTo(-1))},
+	&appliedCommand{"incrby", 3, writesSelected, change(addTo(1))},
+	&appliedCommand{"decrby", 3, writesSelected, change(addTo(-1))},
+	&appliedCommand{"append", 3, writesSelected, changePart(appendTo)},
+	&appliedCommand{"setrange", 4, writesSelected, changePart(setRange)},
+	&appliedCommand{"setbit", 4, writesSelected, changePart(setBit)},
+	&appliedCommand{"persist", 2, removesSelected, (*Applier).persist},
+	&appliedCommand{"delex", 2, removesSelected, (*Applier).delFirst},
+	&appliedCommand{"delifeq", 2, removesSelected, (*Applier).delFirst},
+	&appliedCommand{"restore-asking", 4, writesSelected, (*Applier).restore},
+)...)
 
 func byName(rows ...*appliedCommand) map[string]*appliedCommand {
 	table := make(map[string]*appliedCommand, len(rows))
@@ -141,7 +157,7 @@ func (a *Applier) storeIn(db int, key, value []byte, expiryMillis int64, at Time
 	if len(key) > MaxKeyBytes {
 		return LongKey, nil
 	}
-	kept := keeps(a.keeper, value)
+	kept := keeps(a.Sink, value)
 	tatNanos, v := judgeFor(kept, value, expiryMillis, at.NowNanos)
 	if kept || a.keepsPlain() {
 		a.Shadow.note(db, key, value, expiryMillis, v, kept)
@@ -154,7 +170,7 @@ func (a *Applier) storeIn(db int, key, value []byte, expiryMillis int64, at Time
 		return Applied, a.strings.wait(db, key, tatNanos, a.Source)
 	case keptString:
 		a.strings.forget(db, key)
-		a.keeper.StoreString(db, key, value, expiryMillis)
+		a.Sink.StoreString(db, key, value, expiryMillis)
 		return Stored, nil
 	}
 	return a.put(db, key, tatNanos, v), nil
@@ -203,7 +219,7 @@ func (a *Applier) restore(words [][]byte, at Times) (Outcome, error) {
 		}
 	}
 	value, err := ParseStringPayload(words[3], MaxStringBytes)
-	if err == nil && (len(value) <= maxTATBytes || keeps(a.keeper, value)) {
+	if err == nil && (len(value) <= maxTATBytes || keeps(a.Sink, value)) {
 		return a.store(key, value, expiry, at)
 	}
 	a.remove(a.db, key)

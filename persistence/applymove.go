@@ -26,17 +26,10 @@ func (a *Applier) copy(words [][]byte, at Times) (Outcome, error) {
 
 // transfer replaces the target in a database by the source in the selected one.
 func (a *Applier) transfer(source []byte, db int, target []byte, keepSource bool, at Times) (Outcome, error) {
-	if a.Lookup == nil && a.keeper == nil {
-		return Unknown, nil
-	}
-	var tatNanos int64
-	var isLimit bool
 	var known knownString
 	waiting, waits := a.strings.waiting(a.db, source)
 	if a.exists(a.db) && len(source) <= MaxKeyBytes {
-		if known = a.current(a.db, source); a.keeper == nil {
-			tatNanos, isLimit = a.Lookup(a.db, source)
-		}
+		known = a.current(a.db, source)
 		if !keepSource {
 			a.remove(a.db, source)
 		}
@@ -46,8 +39,6 @@ func (a *Applier) transfer(source []byte, db int, target []byte, keepSource bool
 		return NoDatabase, nil
 	case len(target) > MaxKeyBytes:
 		return LongKey, nil
-	case isLimit:
-		return a.put(db, target, tatNanos, alive), nil
 	case known.exists && !known.leftOut:
 		if !isTATRecord(known.value, known.expiryMillis) {
 			a.Shadow.edits.Add(1)

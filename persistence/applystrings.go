@@ -8,46 +8,26 @@ import (
 	"github.com/cellserver/cellserver/resp"
 )
 
-// This file applies the commands that only a Redis sends, and only a StringSink can follow. They
-// have succeeded at the source, so their conditions need no check.
-
-// stringCommands are the rows that an Applier knows beside appliedCommands if it has a StringSink.
-var stringCommands = byName(append(unappliedRows(),
-	&appliedCommand{"setnx", 3, writesSelected, (*Applier).setPlain},
-	&appliedCommand{"getset", 3, writesSelected, (*Applier).setPlain},
-	&appliedCommand{"mset", 3, writesSelected, (*Applier).mset},
-	&appliedCommand{"msetnx", 3, writesSelected, (*Applier).mset},
-	&appliedCommand{"msetex", 4, writesSelected, (*Applier).msetex},
-	&appliedCommand{"incr", 2, writesSelected, change(addTo(1))},
-	&appliedCommand{"decr", 2, writesSelected, change(addTo(-1))},
-	&appliedCommand{"incrby", 3, writesSelected, change(addTo(1))},
-	&appliedCommand{"decrby", 3, writesSelected, change(addTo(-1))},
-	&appliedCommand{"append", 3, writesSelected, changePart(appendTo)},
-	&appliedCommand{"setrange", 4, writesSelected, changePart(setRange)},
-	&appliedCommand{"setbit", 4, writesSelected, changePart(setBit)},
-	&appliedCommand{"persist", 2, removesSelected, (*Applier).persist},
-	&appliedCommand{"delex", 2, removesSelected, (*Applier).delFirst},
-	&appliedCommand{"delifeq", 2, removesSelected, (*Applier).delFirst},
-	&appliedCommand{"restore-asking", 4, writesSelected, (*Applier).restore},
-)...)
+// This file applies the commands on strings that only a Redis sends. They have succeeded at the source,
+// so their conditions need no check.
 
 // current returns what the source has in a key. The value is valid until the next call.
 func (a *Applier) current(db int, key []byte) knownString {
-	if a.keeper == nil || len(key) > MaxKeyBytes {
+	if len(key) > MaxKeyBytes {
 		return knownString{expiryMillis: NoExpiry}
 	}
 	a.Shadow.source = redisSource // no command of a cellserver depends on the key's value
 	if known := a.Shadow.find(db, key); known.exists {
 		return known
 	}
-	if value, expiryMillis, found := a.keeper.LookupString(db, key); found {
+	if value, expiryMillis, found := a.Sink.LookupString(db, key); found {
 		return knownString{value: value, expiryMillis: expiryMillis, exists: true}
 	}
 	return knownString{expiryMillis: NoExpiry}
 }
 
 // keepsPlain reports whether the sink keeps strings whatever they hold.
-func (a *Applier) keepsPlain() bool { return keeps(a.keeper, nil) }
+func (a *Applier) keepsPlain() bool { return keeps(a.Sink, nil) }
 
 func (a *Applier) setPlain(words [][]byte, at Times) (Outcome, error) {
 	return a.setPairs(words[1:3], nil, at)
@@ -72,7 +52,7 @@ func (a *Applier) setPairs(pairs, options [][]byte, at Times) (outcome Outcome, 
 	for ; len(pairs) >= 2 && err == nil; pairs = pairs[2:] {
 		key, value := pairs[0], pairs[1]
 		one := Unknown
-		if a.keepsPlain() || keeps(a.keeper, value) {
+		if a.keepsPlain() || keeps(a.Sink, value) {
 			one, err = a.store(key, value, a.expiryOfSet(key, options, at), at)
 		} else {
 			a.lose(key)
@@ -182,7 +162,7 @@ func (a *Applier) changeExpiry(key []byte, expiryMillis int64, at Times) (outcom
 	if old.leftOut {
 		a.Shadow.leaveOut(a.db, key, expiryMillis)
 	}
-	if !old.exists || old.leftOut || !keeps(a.keeper, old.value) {
+	if !old.exists || old.leftOut || !keeps(a.Sink, old.value) {
 		return Applied, false, nil
 	}
 	if outcome, err = a.store(key, old.value, expiryMillis, at); outcome == Stored {

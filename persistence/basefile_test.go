@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -33,10 +34,10 @@ func (s *shop) expectNoTemporaryFile() {
 
 // A rewrite that outlives its log leaves the next log's files alone, whenever it goes on.
 func TestRewriteOutlivesItsLog(t *testing.T) {
-	entries := bytes.Repeat(AppendEntry(nil, []byte("stale"), later), writerBytes)
+	entries := bytes.Repeat(AppendEntry(nil, []byte("stale"), later, eviction.Unknown), writerBytes)
 	for name, goOn := range map[string]func(*Rewrite) error{
 		"writes":   func(r *Rewrite) error { return r.Write(0, entries) },
-		"finishes": (*Rewrite).Finish,
+		"finishes": func(r *Rewrite) error { return r.Finish(nil) },
 		"aborts":   func(r *Rewrite) error { r.Abort(ErrClosed); return ErrClosed },
 	} {
 		for _, which := range []string{"the first rewrite", "a later rewrite"} {
@@ -55,8 +56,8 @@ func TestRewriteOutlivesItsLog(t *testing.T) {
 					var next *Rewrite
 					for i, step := range []func() error{
 						func() error { next = s.beginRewrite(); return nil },
-						func() error { return next.Write(0, AppendEntry(nil, []byte("before"), later)) },
-						func() error { return next.Finish() },
+						func() error { return next.Write(0, AppendEntry(nil, []byte("before"), later, eviction.Unknown)) },
+						func() error { return next.Finish(nil) },
 						func() error { s.set(0, "after", later); return s.pass() },
 					} {
 						if i == at {
@@ -77,7 +78,7 @@ func TestOutdatedRewriteFreesItsSpace(t *testing.T) {
 	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always})
 	rewrite := s.beginRewrite()
 	s.log.StartOver()
-	if rewrite.Finish() == nil {
+	if rewrite.Finish(nil) == nil {
 		t.Error("a base of the replaced keys is listed")
 	}
 	s.expectNoTemporaryFile()

@@ -6,6 +6,7 @@ import (
 	"io"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -17,7 +18,7 @@ func benchKey(i int) []byte { return fmt.Appendf(nil, "user:%011d", i) }
 func BenchmarkRDB(b *testing.B) {
 	var entries []byte
 	for i := range benchKeys {
-		entries = AppendEntry(entries, benchKey(i), later+int64(i))
+		entries = AppendEntry(entries, benchKey(i), later+int64(i), eviction.Unknown)
 	}
 	var file bytes.Buffer
 	w := NewRDBWriter(&file, RDBHeader{})
@@ -26,7 +27,7 @@ func BenchmarkRDB(b *testing.B) {
 	b.Run("encode", func(b *testing.B) {
 		key := benchKey(1)
 		for b.Loop() {
-			entries = AppendEntry(entries[:0], key, later)
+			entries = AppendEntry(entries[:0], key, later, eviction.Unknown)
 		}
 	})
 	b.Run("write", func(b *testing.B) {
@@ -40,7 +41,7 @@ func BenchmarkRDB(b *testing.B) {
 	b.Run("read", func(b *testing.B) {
 		b.SetBytes(int64(file.Len()))
 		for b.Loop() {
-			_, _, err := ReadRDBInto(bytes.NewReader(file.Bytes()), RDBOptions{NowNanos: now, Databases: 16}, discardAll)
+			_, _, err := ReadRDB(bytes.NewReader(file.Bytes()), RDBOptions{NowNanos: now, Databases: 16}, discardAll)
 			must(b, err)
 		}
 		b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/benchKeys, "ns/entry")

@@ -55,13 +55,8 @@ func isSnapshot(path string) bool {
 // Check reads an RDB file, a file of a log, or a manifest and all files that it lists, and reports on each file. With fix, it
 // cuts off a torn tail if a server would, and keeps the original file under another name. It finds what a start with the same
 // options would, but continues after a file that can't be loaded. An error is about the disk, or about a manifest that can't be
-// read.
-func Check(fsys vfs.FS, listing string, fix bool, options LoadOptions) ([]Checked, error) {
-	return CheckInto(fsys, listing, fix, options, Discard)
-}
-
-// CheckInto is Check with a sink, which decides which strings count as left out: see [DiscardLike].
-func CheckInto(fsys vfs.FS, listing string, fix bool, options LoadOptions, sink Sink) ([]Checked, error) {
+// read. The sink decides which strings count as left out: see [Discard].
+func Check(fsys vfs.FS, listing string, fix bool, options LoadOptions, sink Sink) ([]Checked, error) {
 	paths, snapshot := []string{listing}, isSnapshot(listing)
 	head, err := readHead(fsys, listing)
 	if err != nil {
@@ -81,10 +76,10 @@ func CheckInto(fsys vfs.FS, listing string, fix bool, options LoadOptions, sink 
 		}
 	}
 	reports := make([]Checked, len(paths))
-	h := newHistory(options)
+	h := newHistory(options, sink)
 	for i, path := range paths {
 		reports[i].Path = path
-		if err := reports[i].load(fsys, snapshot, h, sink); err != nil && path != listing {
+		if err := reports[i].load(fsys, snapshot, h); err != nil && path != listing {
 			return reports[:i], fmt.Errorf("%s lists %q, which can't be read: %w", listing, filepath.Base(path), withoutPath(err))
 		} else if err != nil {
 			return reports[:i], err
@@ -133,7 +128,7 @@ func readHead(fsys vfs.FS, path string) ([]byte, error) {
 }
 
 // load reads a file. Faults in the file go into the report, and all other errors are returned.
-func (c *Checked) load(fsys vfs.FS, snapshot bool, h *history, sink Sink) error {
+func (c *Checked) load(fsys vfs.FS, snapshot bool, h *history) error {
 	file, size, err := openSized(fsys, c.Path)
 	if err != nil {
 		return err
@@ -145,11 +140,11 @@ func (c *Checked) load(fsys vfs.FS, snapshot bool, h *history, sink Sink) error 
 		var end int64
 		options := h.options
 		options.Shadow = nil // no commands follow
-		end, err = c.Loaded.rdb(c.Path, file, options, sink)
+		end, err = c.Loaded.rdb(c.Path, file, options, h.applier.Sink)
 		c.Whole, c.Beyond = size, size-end
 	} else {
 		var part loadedFile
-		part, err = c.Loaded.part(c.Path, file, size, h, sink)
+		part, err = c.Loaded.part(c.Path, file, size, h)
 		c.Whole = part.whole
 	}
 	var more *databasesError

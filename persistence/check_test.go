@@ -19,7 +19,7 @@ var checkOptions = LoadOptions{NowNanos: now, Databases: 16}
 // checked checks a path and wants one report.
 func checked(t testing.TB, fsys vfs.FS, path string, fix bool) Checked {
 	t.Helper()
-	reports, err := CheckInto(fsys, path, fix, checkOptions, discardAll)
+	reports, err := Check(fsys, path, fix, checkOptions, discardAll)
 	if err != nil || len(reports) != 1 {
 		t.Fatal(reports, err)
 	}
@@ -60,7 +60,7 @@ func TestCheckTornTail(t *testing.T) {
 	}
 	putFile(t, s.disk, "appendonlydir", path, content[:len(content)-1])
 	failOn(s.disk, vfs.OpSync, ".torn.3")
-	if _, err := CheckInto(s.disk, path, true, checkOptions, discardAll); !errors.Is(err, syscall.EIO) {
+	if _, err := Check(s.disk, path, true, checkOptions, discardAll); !errors.Is(err, syscall.EIO) {
 		t.Error(err)
 	}
 	if got := readFile(t, s.disk, path); string(got) != content[:len(content)-1] {
@@ -147,7 +147,7 @@ func TestEmptyFilesOfALog(t *testing.T) {
 	if _, err := LoadLog(at, checkOptions, newState()); err != nil {
 		t.Error(err)
 	}
-	reports, err := CheckInto(at.FS, at.manifestPath(), false, checkOptions, discardAll)
+	reports, err := Check(at.FS, at.manifestPath(), false, checkOptions, discardAll)
 	if err != nil || len(reports) != 2 || reports[0].Err != nil || reports[1].Err != nil {
 		t.Error(reports, err)
 	}
@@ -161,7 +161,7 @@ func TestCheckManifest(t *testing.T) {
 	must(t, s.rewrite())
 	s.set(0, "last", later)
 	must(t, s.pass())
-	reports, err := CheckInto(s.disk, s.place.manifestPath(), false, checkOptions, discardAll)
+	reports, err := Check(s.disk, s.place.manifestPath(), false, checkOptions, discardAll)
 	if err != nil || len(reports) != 2 || reports[0].Loaded.Entries != 3 || reports[1].Loaded.Records != 1 || reports[0].Err != nil || reports[1].Err != nil {
 		t.Fatal(reports, err)
 	}
@@ -172,7 +172,7 @@ func TestCheckManifest(t *testing.T) {
 	at := logOf(t, respOf("SET a "+tat)+"*3\r\n")
 	putFile(t, at.FS, "appendonlydir", at.manifestPath(), "file appendonly.aof.1.incr.aof seq 1 type i\nfile appendonly.aof.2.incr.aof seq 2 type i\n")
 	putFile(t, at.FS, "appendonlydir", at.path("appendonly.aof.2.incr.aof"), respOf("SET b "+tat)+"*3\r\n")
-	reports, err = CheckInto(at.FS, at.manifestPath(), true, checkOptions, discardAll)
+	reports, err = Check(at.FS, at.manifestPath(), true, checkOptions, discardAll)
 	if err != nil || !errors.Is(reports[0].Err, ErrDamage) || reports[1].Err != nil || reports[1].Copy == "" {
 		t.Error(reports, err)
 	}
@@ -180,7 +180,7 @@ func TestCheckManifest(t *testing.T) {
 	if c := checked(t, at.FS, at.path("appendonly.aof.2.incr.aof"), false); !strings.Contains(c.String(), "0 entries, 1 commands: Data file was created with a Redis server configured to handle more than 16 databases") {
 		t.Error(c.String())
 	}
-	if _, err := CheckInto(at.FS, "absent", false, checkOptions, discardAll); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := Check(at.FS, "absent", false, checkOptions, discardAll); !errors.Is(err, fs.ErrNotExist) {
 		t.Error(err)
 	}
 }
@@ -249,7 +249,7 @@ func TestCheckAgreesWithAStart(t *testing.T) {
 				load = func() (*Loaded, error) { return LoadSnapshot(disk, path, options, server) }
 			}
 			loaded, wrong := load()
-			reports, err := CheckInto(disk, path, false, options, DiscardLike(server.KeepsString))
+			reports, err := Check(disk, path, false, options, Discard(server.KeepsString))
 			must(t, err)
 			var sum Loaded
 			var found error

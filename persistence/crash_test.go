@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
@@ -187,7 +188,7 @@ func (c *trial) rewriteStep() {
 	}
 	for range 1 + c.random.IntN(4) {
 		if len(c.walk) == 0 {
-			if c.rewrite.Finish() == nil {
+			if c.rewrite.Finish(nil) == nil {
 				c.promise(c.walked)
 			}
 			c.rewrite = nil
@@ -199,7 +200,7 @@ func (c *trial) rewriteStep() {
 		if !live {
 			continue
 		}
-		if err := c.rewrite.Write(p.db, AppendEntry(nil, []byte(p.key), tat)); err != nil {
+		if err := c.rewrite.Write(p.db, AppendEntry(nil, []byte(p.key), tat, eviction.Unknown)); err != nil {
 			c.rewrite.Abort(err)
 			c.rewrite = nil
 			return

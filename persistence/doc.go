@@ -17,7 +17,7 @@
 // decimal number of up to 32 bits may be stored as one of three integers instead, and Redis compresses longer strings with LZF.
 // The value is the one that redis-cell stores, so a Redis with redis-cell reads our files, and [ReadRDB] reads everything that
 // Redis 6 to 8 and Valkey write. A string is a limiter key if it is a TAT and expires at that time. Any other string, such as
-// the state of a limit or a counter, is written as it is, with or without an expiry. A [StringSink] gets those of up to
+// the state of a limit or a counter, is written as it is, with or without an expiry. A [Sink] gets those of up to
 // [MaxStringBytes] that it wants; the reader skips and counts everything else.
 //
 // A snapshot is taken piece by piece while the keys change. So it shows each key as it was at some moment between its beginning
@@ -60,5 +60,5 @@
 // [Log.Commit]. Files that another program removes or changes are abandoned in the same way, as soon as the log notices.
 // [Log.Persist] tells under every policy whether a start would find the changes so far.
 //
-// internal/vfs has the simulated disk on which this is tested.
+// internal/vfs/vfstest has the simulated disk on which this is tested.
 package persistence

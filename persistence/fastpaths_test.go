@@ -9,20 +9,21 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/resp"
 )
 
 // An orderSink lists what it is told to store, and counts the keys that it was not told beforehand.
 type orderSink struct {
-	StringSink
+	Sink
 	told       []string
 	preloaded  []string
 	unexpected int
 }
 
 func newOrderSink() *orderSink {
-	return &orderSink{StringSink: DiscardLike(func([]byte) bool { return true })}
+	return &orderSink{Sink: Discard(func([]byte) bool { return true })}
 }
 
 func (s *orderSink) Store(db int, key []byte, tatNanos int64) {
@@ -48,19 +49,19 @@ func TestUsualEntriesAreReadLikeOthers(t *testing.T) {
 	var entries []byte
 	for _, n := range []int{0, 1, 63, 64, 255, 256, 1<<14 - 1, 1 << 14} {
 		long := []byte(strings.Repeat("x", n))
-		entries = AppendEntry(entries, long, later)
-		entries = AppendEntry(entries, long, now-second)
-		entries = AppendStringEntry(entries, []byte("12"), long, later/1e6)
-		entries = AppendStringEntry(entries, long, []byte("12"), later/1e6)
+		entries = AppendEntry(entries, long, later, eviction.Unknown)
+		entries = AppendEntry(entries, long, now-second, eviction.Unknown)
+		entries = AppendStringEntry(entries, []byte("12"), long, later/1e6, eviction.Unknown)
+		entries = AppendStringEntry(entries, long, []byte("12"), later/1e6, eviction.Unknown)
 		entries = append(entries, opExpireSeconds, 1, 0, 0, 0) // the entry's own expiry replaces it
-		entries = AppendStringEntry(entries, []byte("k"), long, later/1e6)
-		entries = AppendStringEntry(entries, long, nil, NoExpiry)
+		entries = AppendStringEntry(entries, []byte("k"), long, later/1e6, eviction.Unknown)
+		entries = AppendStringEntry(entries, long, nil, NoExpiry, eviction.Unknown)
 	}
 	file, options := rdbFile(9, entries), RDBOptions{NowNanos: now, Databases: 16}
 	for _, length := range []int{len(file), len(file) - 100, 40} {
 		fast, general := newOrderSink(), newOrderSink()
-		found, _, err := ReadRDBInto(bytes.NewReader(file[:length]), options, fast)
-		want, _, wantErr := ReadRDBInto(iotest.OneByteReader(bytes.NewReader(file[:length])), options, general)
+		found, _, err := ReadRDB(bytes.NewReader(file[:length]), options, fast)
+		want, _, wantErr := ReadRDB(iotest.OneByteReader(bytes.NewReader(file[:length])), options, general)
 		if (err == nil) != (length == len(file)) || fmt.Sprint(err) != fmt.Sprint(wantErr) {
 			t.Errorf("%d bytes: %v, want %v", length, err, wantErr)
 		}

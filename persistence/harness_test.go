@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -122,16 +123,16 @@ func (s *shop) rewrite() error {
 		return err
 	}
 	for _, p := range s.state.names() {
-		entry := AppendEntry(nil, []byte(p.key), s.state.tats[p])
+		entry := AppendEntry(nil, []byte(p.key), s.state.tats[p], eviction.Unknown)
 		if found, isText := s.state.texts[p]; isText {
-			entry = AppendStringEntry(nil, []byte(p.key), []byte(found.value), found.expiry)
+			entry = AppendStringEntry(nil, []byte(p.key), []byte(found.value), found.expiry, eviction.Unknown)
 		}
 		if err := r.Write(p.db, entry); err != nil {
 			r.Abort(err)
 			return err
 		}
 	}
-	return r.Finish()
+	return r.Finish(nil)
 }
 
 // reload loads what is on disk.

@@ -1,10 +1,6 @@
 package persistence
 
-import (
-	"encoding/binary"
-
-	"github.com/cellserver/cellserver/internal/eviction"
-)
+import "github.com/cellserver/cellserver/internal/eviction"
 
 // This file writes and reads a key's eviction.Level, in places where Redis and earlier releases accept it.
 // docs/dev/decisions/0026-eviction.md says why.
@@ -37,26 +33,6 @@ func levelOfFrequency(frequency byte) eviction.Level {
 		return eviction.Level(frequency - frequencyBase)
 	}
 	return eviction.Unknown
-}
-
-// AppendLeveledEntry is AppendEntry for a key with a level.
-func AppendLeveledEntry(dst, key []byte, tatNanos int64, level eviction.Level) []byte {
-	return appendTAT(appendEntryHead(dst, key, ExpiryMillis(tatNanos), level), tatNanos)
-}
-
-// AppendLeveledStringEntry is AppendStringEntry for a key with a level.
-func AppendLeveledStringEntry(dst, key, value []byte, expiryMillis int64, level eviction.Level) []byte {
-	return appendString(appendEntryHead(dst, key, expiryMillis, level), value)
-}
-
-func appendEntryHead(dst, key []byte, expiryMillis int64, level eviction.Level) []byte {
-	if expiryMillis != NoExpiry {
-		dst = binary.LittleEndian.AppendUint64(append(dst, opExpireMillis), uint64(expiryMillis))
-	}
-	if level != eviction.Unknown {
-		dst = append(dst, opFrequency, frequencyBase+byte(level))
-	}
-	return appendString(append(dst, typeString), key)
 }
 
 // A levelSink is a Sink that keeps levels.

@@ -36,7 +36,7 @@ func openSized(fsys vfs.FS, path string) (vfs.File, int64, error) {
 
 // rdb loads an RDB file, or the RDB part at the start of a log, and returns its length.
 func (l *Loaded) rdb(path string, file vfs.File, options LoadOptions, sink Sink) (int64, error) {
-	found, size, err := ReadRDBInto(io.NewSectionReader(file, 0, 1<<62), RDBOptions{
+	found, size, err := ReadRDB(io.NewSectionReader(file, 0, 1<<62), RDBOptions{
 		NowNanos:  options.NowNanos,
 		Databases: options.Databases,
 		Strict:    options.Strict,
@@ -71,12 +71,12 @@ func (l *Loaded) rdb(path string, file vfs.File, options LoadOptions, sink Sink)
 // LoadLog loads an append-only file: the files that the manifest lists or, without a manifest, the single file of a Redis
 // before 7. If there is neither, the error is fs.ErrNotExist. Pass the result to OpenLog.
 func LoadLog(place Place, options LoadOptions, sink Sink) (*Loaded, error) {
-	loaded, h := &Loaded{From: "the append only file"}, newHistory(options)
+	loaded, h := &Loaded{From: "the append only file"}, newHistory(options, sink)
 	m, err := readManifest(place.FS, place.manifestPath())
 	switch {
 	case err == nil:
 		loaded.manifest = &m
-		err = loaded.parts(place, h, sink)
+		err = loaded.parts(place, h)
 		return loaded, endHistory(h, place.manifestPath(), err)
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, err
@@ -88,7 +88,7 @@ func LoadLog(place Place, options LoadOptions, sink Sink) (*Loaded, error) {
 	}
 	defer file.Close()
 	loaded.files, loaded.totalBytes = []string{path}, size
-	part, err := loaded.part(path, file, size, h, sink)
+	part, err := loaded.part(path, file, size, h)
 	if err == nil && part.whole < size {
 		err = loaded.torn(path, part, options)
 	}
@@ -107,7 +107,7 @@ func endHistory(h *history, path string, err error) error {
 }
 
 // parts loads the files of the manifest.
-func (l *Loaded) parts(place Place, h *history, sink Sink) error {
+func (l *Loaded) parts(place Place, h *history) error {
 	m := l.manifest
 	files := m.incrs
 	if m.base != nil {
@@ -138,7 +138,7 @@ func (l *Loaded) parts(place Place, h *history, sink Sink) error {
 		h.laterFiles = h.laterFiles[1:]
 		path := place.path(listing.name)
 		before := l.Records + l.OtherCommands
-		part, err := l.part(path, opened[i], sizes[i], h, sink)
+		part, err := l.part(path, opened[i], sizes[i], h)
 		if err != nil {
 			return err
 		}
@@ -172,21 +172,20 @@ func withoutPath(err error) error {
 }
 
 // part loads one file, in whatever format, and returns how much of it is intact.
-func (l *Loaded) part(path string, file vfs.File, size int64, h *history, sink Sink) (loadedFile, error) {
+func (l *Loaded) part(path string, file vfs.File, size int64, h *history) (loadedFile, error) {
 	start := int64(0)
 	magic := make([]byte, len(rdbMagic))
 	if n, _ := file.ReadAt(magic, 0); string(magic[:n]) == rdbMagic || string(magic[:n]) == "VALKE" {
 		var err error
-		if start, err = l.rdb(path, file, h.options, sink); err != nil {
+		if start, err = l.rdb(path, file, h.options, h.applier.Sink); err != nil {
 			return loadedFile{}, err
 		}
 		h.baseNanos = l.created
 	}
 	r := newAOFReader(path, file, start, size)
 	r.loaded, r.history, r.options, r.applier = l, h, h.options, h.applier
-	r.applier.Sink, r.applier.Source, r.applier.ChangeScripts = sink, l, l.changeScripts
-	keeper, _ := sink.(StringSink)
-	l.keptPlain = keeps(keeper, nil)
+	r.applier.Source, r.applier.ChangeScripts = l, l.changeScripts
+	l.keptPlain = r.applier.keepsPlain()
 	r.applier.Restart(0)
 	err := r.all()
 	l.doneBytes += size

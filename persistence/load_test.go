@@ -286,7 +286,7 @@ func TestTimeHoldsPerLog(t *testing.T) {
 		if _, err := LoadLog(at, options, newState()); (err != nil) != (c.warning != "") || err != nil && (!errors.Is(err, errStrict) || !strings.Contains(err.Error(), "appendonlydir")) {
 			t.Errorf("%s, strict: %v", c.name, err)
 		}
-		reports, err := CheckInto(at.FS, at.manifestPath(), false, checkOptions, discardAll)
+		reports, err := Check(at.FS, at.manifestPath(), false, checkOptions, discardAll)
 		must(t, err)
 		told := ""
 		for i := range reports {
@@ -347,7 +347,7 @@ func TestWaitingIsBounded(t *testing.T) {
 		}
 	}
 	got := newLimitsState()
-	h := &newHistory(loadOptions).applier.strings
+	h := &newHistory(loadOptions, got).applier.strings
 	loaded, err := LoadLog(logOf(t, string(content)), loadOptions, got)
 	must(t, err)
 	if loaded.OtherStrings != others || len(got.tats) != others/1000+1 {

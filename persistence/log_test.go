@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
@@ -309,7 +310,7 @@ func TestFailedSyncDoomsARewrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.disk.FailWith(nil)
-	if err := r.Finish(); !errors.Is(err, errNoIncrement) {
+	if err := r.Finish(nil); !errors.Is(err, errNoIncrement) {
 		t.Fatal(err)
 	}
 	s.wait(2 * second)
@@ -473,10 +474,10 @@ func TestConcurrentUse(t *testing.T) {
 				}
 				mu.Lock()
 				for p, tat := range s.state.tats {
-					r.Write(p.db, AppendEntry(nil, []byte(p.key), tat))
+					r.Write(p.db, AppendEntry(nil, []byte(p.key), tat, eviction.Unknown))
 				}
 				mu.Unlock()
-				if err := r.Finish(); err != nil {
+				if err := r.Finish(nil); err != nil {
 					t.Error(err)
 				}
 			}
@@ -528,7 +529,7 @@ func TestSwap(t *testing.T) {
 	r, err := s.log.Rewrite(RDBHeader{})
 	must(t, err)
 	s.swap(0, 1)
-	if err := r.Finish(); err != ErrSwapped {
+	if err := r.Finish(nil); err != ErrSwapped {
 		t.Error(err)
 	}
 	must(t, s.rewrite())
@@ -546,7 +547,7 @@ func TestSwapDuringTheFirstRewrite(t *testing.T) {
 		must(t, err)
 		s.set(0, "k", later)
 		s.swap(0, 1)
-		if err := r.Finish(); err != ErrSwapped {
+		if err := r.Finish(nil); err != ErrSwapped {
 			t.Fatal(err)
 		}
 		s.set(0, "k", later+1)
@@ -572,7 +573,7 @@ func TestClose(t *testing.T) {
 	r, err := s.log.Rewrite(RDBHeader{})
 	must(t, err)
 	must(t, s.log.Close())
-	if err := r.Finish(); err != ErrClosed {
+	if err := r.Finish(nil); err != ErrClosed {
 		t.Error(err)
 	}
 	if err := s.log.Close(); err != ErrClosed {
@@ -603,7 +604,7 @@ func TestStartOver(t *testing.T) {
 		s.wait(2 * second)
 		got, _ := s.reload()
 		sameState(t, got, old)
-		if err := under.Finish(); err == nil {
+		if err := under.Finish(nil); err == nil {
 			t.Errorf("%v: a base of the old keys is complete", policy)
 		}
 		s.wait(2 * second) // it is not tried again at once

@@ -22,9 +22,9 @@ type history struct {
 	laterFiles   []logFile // those after the one being read
 }
 
-func newHistory(options LoadOptions) *history {
+func newHistory(options LoadOptions, sink Sink) *history {
 	h := &history{options: options}
-	h.applier = NewApplier(options.Databases, Discard, h.count)
+	h.applier = NewApplier(options.Databases, sink, h.count)
 	h.applier.Renamed = options.Renamed
 	h.applier.Shadow.forFiles = true
 	h.options.Shadow = h.applier.Shadow // for the base

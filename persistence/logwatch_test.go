@@ -178,7 +178,7 @@ func TestLostDuringARewrite(t *testing.T) {
 	if err := s.pass(); !errors.Is(err, errLost) {
 		t.Fatal(err)
 	}
-	if err := r.Finish(); !errors.Is(err, errNoIncrement) {
+	if err := r.Finish(nil); !errors.Is(err, errNoIncrement) {
 		t.Fatal(err)
 	}
 	s.wait(2 * second)
@@ -200,7 +200,7 @@ func TestLostWhileWaitingForABase(t *testing.T) {
 	r, err := s.log.Rewrite(RDBHeader{})
 	must(t, err)
 	must(t, os.RemoveAll(at.folder()))
-	if err := r.Finish(); err == nil {
+	if err := r.Finish(nil); err == nil {
 		t.Fatal("a base without a folder is complete")
 	}
 	must(t, s.rewrite())

@@ -74,7 +74,7 @@ func TestFolderOfNewIncrementFails(t *testing.T) {
 		failOn(s.disk, vfs.OpSyncDir, "")
 		s.wait(2 * second)
 		s.disk.FailWith(nil)
-		if s.log.Err() == nil || s.log.IsSynced(s.log.Position()) || rewrite.Finish() == nil {
+		if s.log.Err() == nil || s.log.IsSynced(s.log.Position()) || rewrite.Finish(nil) == nil {
 			t.Fatalf("the failure went unnoticed: error %v", s.log.Err())
 		}
 		s.survivesKill(2)

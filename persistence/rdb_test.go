@@ -13,6 +13,7 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -52,11 +53,13 @@ func rdbFile(version int, parts ...any) []byte {
 }
 
 // entryOf is an entry of a limiter's key.
-func entryOf(key string, tat int64) string { return string(AppendEntry(nil, []byte(key), tat)) }
+func entryOf(key string, tat int64) string {
+	return string(AppendEntry(nil, []byte(key), tat, eviction.Unknown))
+}
 
 // An entryList is a server with limits-only that lists the TATs in their order.
 type entryList struct {
-	StringSink
+	Sink
 	entries []entry
 }
 
@@ -68,8 +71,8 @@ func readAll(file []byte, options RDBOptions) ([]entry, Found, int64, error) {
 	if options.Databases == 0 {
 		options.Databases = 16
 	}
-	list := &entryList{StringSink: DiscardLike(func([]byte) bool { return false })}
-	found, size, err := ReadRDBInto(bytes.NewReader(file), options, list)
+	list := &entryList{Sink: Discard(func([]byte) bool { return false })}
+	found, size, err := ReadRDB(bytes.NewReader(file), options, list)
 	return list.entries, found, size, err
 }
 
@@ -100,7 +103,7 @@ func TestWriterAndReader(t *testing.T) {
 	write := func(db int, entries ...entry) {
 		var piece []byte
 		for _, e := range entries {
-			piece = AppendEntry(piece, []byte(e.key), e.tat)
+			piece = AppendEntry(piece, []byte(e.key), e.tat, eviction.Unknown)
 			want = append(want, e)
 		}
 		if err := w.Write(db, piece); err != nil {
@@ -141,7 +144,7 @@ func TestWriterAndReader(t *testing.T) {
 // TestStreamPlace: what a replica needs to go on after a restart is in the file, and nonsense in these fields is ignored.
 func TestStreamPlace(t *testing.T) {
 	read := func(file []byte) (Found, error) {
-		found, _, err := ReadRDBInto(bytes.NewReader(file), RDBOptions{Databases: 16}, discardAll)
+		found, _, err := ReadRDB(bytes.NewReader(file), RDBOptions{Databases: 16}, discardAll)
 		return found, err
 	}
 	place := StreamPlace{ID: "0123456789abcdef0123456789abcdef01234567", Offset: 1 << 40, DB: 20, LeftOut: true}
@@ -159,7 +162,7 @@ func TestStreamPlace(t *testing.T) {
 func TestWriterKeepsItsError(t *testing.T) {
 	full := errors.New("no space left")
 	w := NewRDBWriter(writerFunc(func([]byte) (int, error) { return 0, full }), RDBHeader{})
-	piece := bytes.Repeat(AppendEntry(nil, []byte("key"), later), 10_000)
+	piece := bytes.Repeat(AppendEntry(nil, []byte("key"), later, eviction.Unknown), 10_000)
 	for range 2 {
 		if err := w.Write(0, piece); err != full {
 			t.Error(err)
@@ -483,7 +486,7 @@ func TestReaderRefusesDamage(t *testing.T) {
 func TestZerosAreDamage(t *testing.T) {
 	for entries, isDamage := range map[int]bool{maxEmptyKeys: false, maxEmptyKeys + 1: true} {
 		file := "REDIS0004" + strings.Repeat("\x00", 3*entries) + "\xff"
-		if _, _, err := ReadRDBInto(strings.NewReader(file), RDBOptions{Databases: 1}, discardAll); errors.Is(err, ErrDamage) != isDamage {
+		if _, _, err := ReadRDB(strings.NewReader(file), RDBOptions{Databases: 1}, discardAll); errors.Is(err, ErrDamage) != isDamage {
 			t.Errorf("%d empty entries: %v", entries, err)
 		}
 	}
@@ -492,7 +495,7 @@ func TestZerosAreDamage(t *testing.T) {
 func TestReaderTellsTroubleFromDamage(t *testing.T) {
 	trouble := errors.New("input/output error")
 	source := io.MultiReader(strings.NewReader("REDIS0010\xfe"), iotest.ErrReader(trouble))
-	if _, _, err := ReadRDBInto(source, RDBOptions{}, discardAll); !errors.Is(err, trouble) || errors.Is(err, ErrDamage) {
+	if _, _, err := ReadRDB(source, RDBOptions{}, discardAll); !errors.Is(err, trouble) || errors.Is(err, ErrDamage) {
 		t.Error(err)
 	}
 }
@@ -504,7 +507,7 @@ func TestReaderMemoryIsBounded(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	head := string(rdbFile(4, "\x00\x01k", appendLength(nil, size)))
 	source := io.MultiReader(strings.NewReader(head[:len(head)-1]), io.LimitReader(zeros{}, size), strings.NewReader("\xff"))
-	if _, read, err := ReadRDBInto(source, RDBOptions{}, discardAll); err != nil || read != int64(len(head))+size {
+	if _, read, err := ReadRDB(source, RDBOptions{}, discardAll); err != nil || read != int64(len(head))+size {
 		t.Error(read, err)
 	}
 	for _, lie := range []string{"\x00\x80\xff\xff\xff\xff", "\x00\x01k\xc3\x80\xff\xff\xff\xff\x80\xff\xff\xff\xff", "\x01\x01k\x80\xff\xff\xff\xff"} {
@@ -566,7 +569,7 @@ func FuzzReadRDB(f *testing.F) {
 			}
 		}
 		s := newState()
-		found, _, _ = ReadRDBInto(bytes.NewReader(file), RDBOptions{NowNanos: now, Databases: 16, Shadow: &Shadow{}}, s)
+		found, _, _ = ReadRDB(bytes.NewReader(file), RDBOptions{NowNanos: now, Databases: 16, Shadow: &Shadow{}}, s)
 		if int64(len(s.tats)+len(s.texts)) > found.Entries {
 			t.Errorf("%d TATs, %d strings, %+v", len(s.tats), len(s.texts), found)
 		}

@@ -101,12 +101,22 @@ func ExpiryMillis(tatNanos int64) int64 {
 	return millis
 }
 
-// AppendEntry appends an entry of an RDB file, for [RDBWriter.Write]: the expiry, the key and its TAT as a string.
-func AppendEntry(dst, key []byte, tatNanos int64) []byte {
-	return AppendLeveledEntry(dst, key, tatNanos, eviction.Unknown)
+// AppendEntry appends an entry of an RDB file, for [RDBWriter.Write]: the expiry, the level, the key and its TAT as a string.
+func AppendEntry(dst, key []byte, tatNanos int64, level eviction.Level) []byte {
+	return appendTAT(appendEntryHead(dst, key, ExpiryMillis(tatNanos), level), tatNanos)
 }
 
 // AppendStringEntry is AppendEntry for any other string, whose expiry may be NoExpiry.
-func AppendStringEntry(dst, key, value []byte, expiryMillis int64) []byte {
-	return AppendLeveledStringEntry(dst, key, value, expiryMillis, eviction.Unknown)
+func AppendStringEntry(dst, key, value []byte, expiryMillis int64, level eviction.Level) []byte {
+	return appendString(appendEntryHead(dst, key, expiryMillis, level), value)
+}
+
+func appendEntryHead(dst, key []byte, expiryMillis int64, level eviction.Level) []byte {
+	if expiryMillis != NoExpiry {
+		dst = binary.LittleEndian.AppendUint64(append(dst, opExpireMillis), uint64(expiryMillis))
+	}
+	if level != eviction.Unknown {
+		dst = append(dst, opFrequency, frequencyBase+byte(level))
+	}
+	return appendString(append(dst, typeString), key)
 }

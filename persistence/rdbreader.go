@@ -29,7 +29,7 @@ type RDBOptions struct {
 	// Progress, if set, is called about every inputBytes with the number of bytes read. If it returns an error, the reading
 	// stops. The calls go on at the end of the file while a sink stores entries that it has held back.
 	Progress func(bytesRead int64) error
-	// Shadow, if set, is filled by ReadRDBInto, for the Applier of the commands that follow the file.
+	// Shadow, if set, is filled by ReadRDB, for the Applier of the commands that follow the file.
 	Shadow *Shadow
 	// HearClock, if set, gets the time of a cellserver's file before any entry. That time replaces NowNanos.
 	HearClock func(nanos int64)
@@ -39,9 +39,8 @@ type RDBOptions struct {
 type rdbReader struct {
 	in      *rdbInput
 	options RDBOptions
-	store   func(db int, key []byte, tatNanos int64)
-	keeper  StringSink // nil: only TATs are kept
-	levels  levelSink  // keeper, if it is one
+	sink    Sink
+	levels  levelSink // sink, if it is one
 	found   Found
 	version int
 	valkey  bool
@@ -65,23 +64,17 @@ type rdbReader struct {
 const maxEmptyKeys = 1 << 16
 
 // ReadRDB reads an RDB file written by Redis up to 8.10 (versions 1 to 15) or Valkey up to 9.1 (version 80), or by a later one
-// that uses only what those know, and calls store for each entry. The key is valid until store returns. ReadRDB returns what it
+// that uses only what those know, and gives each entry to the sink. ReadRDB returns what it
 // found and the length of the file, which may be less than source holds, because the old form of log continues after it.
 //
 // Its memory is bounded, whatever the file says. An error that wraps ErrDamage says where it stopped. The entries already
-// passed to store are then worthless, since a wrong checksum shows only at the end.
-func ReadRDB(source io.Reader, options RDBOptions, store func(db int, key []byte, tatNanos int64)) (Found, int64, error) {
-	return readRDB(source, options, store, nil)
-}
-
-// ReadRDBInto is ReadRDB for a sink, which also gets the other strings if it is a [StringSink].
-func ReadRDBInto(source io.Reader, options RDBOptions, sink Sink) (Found, int64, error) {
-	keeper, _ := sink.(StringSink)
+// passed to the sink are then worthless, since a wrong checksum shows only at the end.
+func ReadRDB(source io.Reader, options RDBOptions, sink Sink) (Found, int64, error) {
 	staging, stages := sink.(stager)
 	if stages {
 		staging.Stage()
 	}
-	found, size, err := readRDB(source, options, sink.Store, keeper)
+	found, size, err := readRDB(source, options, sink)
 	for more := stages; more && err == nil; {
 		if more = staging.StoreStaged(); options.Progress != nil {
 			err = options.Progress(size)
@@ -90,10 +83,10 @@ func ReadRDBInto(source io.Reader, options RDBOptions, sink Sink) (Found, int64,
 	return found, size, err
 }
 
-func readRDB(source io.Reader, options RDBOptions, store func(int, []byte, int64), keeper StringSink) (Found, int64, error) {
-	r := &rdbReader{in: newRDBInput(source), options: options, store: store, keeper: keeper, expiryMillis: NoExpiry}
-	r.found.keptPlain = keeps(keeper, nil)
-	r.levels, _ = keeper.(levelSink)
+func readRDB(source io.Reader, options RDBOptions, sink Sink) (Found, int64, error) {
+	r := &rdbReader{in: newRDBInput(source), options: options, sink: sink, expiryMillis: NoExpiry}
+	r.found.keptPlain = keeps(sink, nil)
+	r.levels, _ = sink.(levelSink)
 	if r.levels != nil {
 		defer r.levels.SetLevel(eviction.Unknown)
 	}
@@ -353,11 +346,7 @@ func (r *rdbReader) entry(kind byte) error {
 		}
 		return r.leaveOut(&r.found.OtherTypes, name)
 	}
-	maxBytes := maxTATBytes
-	if r.keeper != nil {
-		maxBytes = MaxStringBytes
-	}
-	value, longValue, err := r.in.string(maxBytes)
+	value, longValue, err := r.in.string(MaxStringBytes)
 	if err != nil {
 		return err
 	}
@@ -378,7 +367,7 @@ func (r *rdbReader) stringEntry(key, value []byte, expiryMillis int64, longKey, 
 	if longValue {
 		value = nil // which is not a TAT either
 	}
-	kept := !longValue && keeps(r.keeper, value)
+	kept := !longValue && keeps(r.sink, value)
 	tatNanos, v := judgeFor(kept, value, expiryMillis, r.options.NowNanos)
 	if s := r.options.Shadow; s != nil && (kept || r.found.keptPlain) && !longKey && !r.inOtherDatabase() {
 		s.note(int(r.db), key, value, expiryMillis, v, kept)
@@ -398,10 +387,10 @@ func (r *rdbReader) stringEntry(key, value []byte, expiryMillis int64, longKey, 
 		return r.leaveOut(&r.found.LongKeys, name)
 	case v == keptString:
 		r.found.Entries++
-		r.keeper.StoreString(int(r.db), key, value, expiryMillis)
+		r.sink.StoreString(int(r.db), key, value, expiryMillis)
 	default:
 		r.found.Entries++
-		r.store(int(r.db), key, tatNanos)
+		r.sink.Store(int(r.db), key, tatNanos)
 	}
 	return nil
 }

@@ -42,11 +42,6 @@ type RDBHeader struct {
 	AOF        AOFMark
 	Revision   revision.Revision // the keys may include later changes too
 	Origin     Origin
-
-	// UsedBytes is written as used-mem.
-	//
-	// Deprecated: Leave it 0. Loading does not depend on it.
-	UsedBytes int64
 }
 
 // A StreamPlace says up to where the keys in a file include the changes of a stream between a master and its replicas. Later
@@ -86,7 +81,7 @@ func NewRDBWriter(out io.Writer, header RDBHeader) *RDBWriter {
 	w.aux("redis-ver", header.Version)
 	w.aux("redis-bits", "64")
 	w.aux(auxCreated, strconv.FormatInt(header.ClockNanos/1e9, 10))
-	w.aux("used-mem", strconv.FormatInt(header.UsedBytes, 10)) // Redis writes its own figure but does not depend on it
+	w.aux("used-mem", "0") // Redis writes its own figure but does not depend on it
 	if stream := header.Stream; stream.ID != "" {
 		w.aux(auxStreamDB, strconv.Itoa(stream.DB))
 		w.aux(auxStreamID, stream.ID)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -105,7 +106,7 @@ func writeSnapshot(t testing.TB, path string, entries []entry) {
 	var file bytes.Buffer
 	w := NewRDBWriter(&file, RDBHeader{ClockNanos: now, Version: "7.0.15"})
 	for _, e := range entries {
-		w.Write(e.db, AppendEntry(nil, []byte(e.key), e.tat))
+		w.Write(e.db, AppendEntry(nil, []byte(e.key), e.tat, eviction.Unknown))
 	}
 	if err := w.Close(); err != nil {
 		t.Fatal(err)

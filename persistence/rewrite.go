@@ -160,10 +160,8 @@ func (r *Rewrite) Abort(reason error) {
 }
 
 // Finish makes the completed base the log's. After an error, the log continues without it, and the rewrite is over.
-func (r *Rewrite) Finish() error { return r.FinishSlowly(nil) }
-
-// FinishSlowly is Finish, but frees the old files in small steps, as long as pause returns true before each.
-func (r *Rewrite) FinishSlowly(pause func() bool) error {
+// It frees the old files in small steps, as long as pause returns true before each, or at once if pause is nil.
+func (r *Rewrite) Finish(pause func() bool) error {
 	l := r.log
 	l.mu.Lock()
 	swapped := l.swaps != r.swaps

@@ -3,6 +3,7 @@ package persistence
 import "github.com/cellserver/cellserver/gcra"
 
 // Sink receives what a load or an [Applier] finds, in order. Keys and arguments are valid until the call returns.
+// Expiries are Unix milliseconds, or NoExpiry.
 type Sink interface {
 	// Store gives a key a TAT, which is later than LoadOptions.NowNanos or Times.NowNanos.
 	Store(db int, key []byte, tatNanos int64)
@@ -14,14 +15,9 @@ type Sink interface {
 	Swap(a, b int)
 	// Throttle applies a CL.THROTTLE as of a time. The limit has not been validated.
 	Throttle(db int, key []byte, limit *gcra.Limit, quantity, atNanos int64)
-}
-
-// A StringSink is a Sink that also keeps strings that are not TATs. Any other sink is told to delete
-// such keys, and they are reported as left out. Expiries are Unix milliseconds, or NoExpiry.
-type StringSink interface {
-	Sink
 	// KeepsString reports whether the sink wants a value, which has at most MaxStringBytes. A sink
-	// that wants the empty one must want all. Only then are INCR and its like applied.
+	// that wants the empty one must want all. Only then are INCR and its like applied. A key
+	// whose value it does not want is deleted, and reported as left out.
 	KeepsString(value []byte) bool
 	// StoreString gives a key a value that the sink wants and that is not a live TAT. The expiry has
 	// not passed.
@@ -39,39 +35,23 @@ type stager interface {
 	StoreStaged() (more bool)
 }
 
-// keeps reports whether a sink, which may be nil, keeps a value as a string.
-func keeps(sink StringSink, value []byte) bool {
-	return sink != nil && len(value) <= MaxStringBytes && sink.KeepsString(value)
+// keeps reports whether a sink keeps a value as a string.
+func keeps(sink Sink, value []byte) bool {
+	return len(value) <= MaxStringBytes && sink.KeepsString(value)
 }
 
-// DiscardLike returns a sink that keeps nothing, but with which a load counts and refuses what it
-// would with a StringSink that has this KeepsString.
-func DiscardLike(keepsString func(value []byte) bool) StringSink {
-	return noStrings{keeps: keepsString}
-}
+// Discard returns a sink that keeps nothing, but with which a load counts and refuses what it would
+// with a sink that has this KeepsString.
+func Discard(keepsString func(value []byte) bool) Sink { return discard{keepsString} }
 
-type noStrings struct {
-	nothing
-	keeps func(value []byte) bool
-}
+type discard struct{ keepsString func(value []byte) bool }
 
-func (n noStrings) KeepsString(value []byte) bool { return n.keeps(value) }
+func (d discard) KeepsString(value []byte) bool { return d.keepsString(value) }
 
-func (noStrings) StoreString(int, []byte, []byte, int64) {}
-
-func (noStrings) LookupString(int, []byte) ([]byte, int64, bool) { return nil, 0, false }
-
-// Discard is a Sink that keeps nothing.
-var Discard Sink = nothing{}
-
-type nothing struct{}
-
-func (nothing) Store(int, []byte, int64) {}
-
-func (nothing) Delete(int, []byte) {}
-
-func (nothing) Flush(int) {}
-
-func (nothing) Swap(int, int) {}
-
-func (nothing) Throttle(int, []byte, *gcra.Limit, int64, int64) {}
+func (discard) Store(int, []byte, int64)                        {}
+func (discard) StoreString(int, []byte, []byte, int64)          {}
+func (discard) LookupString(int, []byte) ([]byte, int64, bool)  { return nil, 0, false }
+func (discard) Delete(int, []byte)                              {}
+func (discard) Flush(int)                                       {}
+func (discard) Swap(int, int)                                   {}
+func (discard) Throttle(int, []byte, *gcra.Limit, int64, int64) {}

@@ -24,9 +24,6 @@ func (s *Snapshot) Write(db int, entries []byte) error { return s.writer.Write(d
 // ReplaceHistory gives the header's StreamPlace another ID, after all entries.
 func (s *Snapshot) ReplaceHistory(id string) { s.writer.aux(auxStreamID, id) }
 
-// Written returns how many bytes have gone to the file.
-func (s *Snapshot) Written() int64 { return s.writer.Written() }
-
 // Finish puts the snapshot in place. If it returns without an error, the snapshot is on disk; after an error, either the old
 // one or the new one is in place, and intact.
 func (s *Snapshot) Finish() error {

@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -15,7 +16,7 @@ func saveSnapshot(disk *vfs.Disk, tat int64) error {
 	if err != nil {
 		return err
 	}
-	if err := s.Write(2, AppendEntry(nil, []byte("k"), tat)); err != nil {
+	if err := s.Write(2, AppendEntry(nil, []byte("k"), tat, eviction.Unknown)); err != nil {
 		s.Abort()
 		return err
 	}

@@ -44,7 +44,7 @@ func newLimitsState() *state {
 }
 
 // discardAll keeps nothing, and counts as newState does.
-var discardAll = DiscardLike(newState().KeepsString)
+var discardAll = Discard(newState().KeepsString)
 
 func (s *state) KeepsString(value []byte) bool {
 	return !s.limitsOnly || bytes.HasPrefix(value, []byte("state"))

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
 
@@ -131,7 +132,7 @@ func TestStringCommands(t *testing.T) {
 
 		strict := loadOptions
 		strict.Strict = true
-		checked, err := CheckInto(at.FS, at.manifestPath(), false, strict, DiscardLike(logged.KeepsString))
+		checked, err := Check(at.FS, at.manifestPath(), false, strict, Discard(logged.KeepsString))
 		if must(t, err); (checked[0].Err != nil) != c.reported {
 			t.Errorf("%s: a strict check says %v", c.commands, checked[0].Err)
 		}
@@ -217,7 +218,7 @@ func TestCountersOfALaggingReplica(t *testing.T) {
 		}
 		var entries []byte
 		for p, found := range m.keys {
-			entries = AppendStringEntry(append(entries, opSelectDB, byte(p.db)), []byte(p.key), []byte(found.value), found.expiry)
+			entries = AppendStringEntry(append(entries, opSelectDB, byte(p.db)), []byte(p.key), []byte(found.value), found.expiry, eviction.Unknown)
 		}
 		base := rdbFile(10, entries)
 		m.log = nil
@@ -225,7 +226,7 @@ func TestCountersOfALaggingReplica(t *testing.T) {
 		replica := newState()
 		replica.now = (m.nowMs + lagMs) * 1e6
 		a := NewApplier(16, replica, func(Event) error { return nil })
-		_, _, err := ReadRDBInto(bytes.NewReader(base), RDBOptions{NowNanos: replica.now, Databases: 16, Shadow: a.Shadow}, replica)
+		_, _, err := ReadRDB(bytes.NewReader(base), RDBOptions{NowNanos: replica.now, Databases: 16, Shadow: a.Shadow}, replica)
 		must(t, err)
 		for range 10 * (1 + seed) {
 			from := len(m.log)
@@ -250,7 +251,7 @@ func TestCountersOfALaggingReplica(t *testing.T) {
 
 // TestShadowIsBounded unless a Redis, which deletes its keys, is known to be the source.
 func TestShadowIsBounded(t *testing.T) {
-	a := NewApplier(16, DiscardLike(func([]byte) bool { return true }), func(Event) error { return nil })
+	a := NewApplier(16, Discard(func([]byte) bool { return true }), func(Event) error { return nil })
 	const keys = 2 * maxShadowBytes / MaxStringBytes
 	value := make([]byte, MaxStringBytes)
 	fill := func() int {
@@ -279,7 +280,7 @@ func TestAppendAfterAnIncompleteSnapshot(t *testing.T) {
 		must(t, NewRDBWriter(&file, RDBHeader{ClockNanos: now, Stream: StreamPlace{ID: strings.Repeat("1", 40), LeftOut: leftOut}}).Close())
 		s := newState()
 		a := NewApplier(16, s, func(Event) error { return nil })
-		_, _, err := ReadRDBInto(&file, RDBOptions{NowNanos: now, Databases: 16, Shadow: a.Shadow}, s)
+		_, _, err := ReadRDB(&file, RDBOptions{NowNanos: now, Databases: 16, Shadow: a.Shadow}, s)
 		must(t, err)
 		if must(t, a.Apply(wordsOf("APPEND k end"), atClock(now))); s.show() != want {
 			t.Errorf("k is %q, want %q", s.show(), want)
@@ -293,14 +294,14 @@ func TestStringsInRDB(t *testing.T) {
 	for i, value := range []string{"", "0", "-128", "32767", "-2147483648", "2147483648", "007", fmt.Sprint(now - 5), strings.Repeat("x", MaxStringBytes)} {
 		for _, expiry := range []int64{NoExpiry, nowMs + 500} {
 			key := fmt.Sprint(i, ":", expiry)
-			entries, want[place{0, key}] = AppendStringEntry(entries, []byte(key), []byte(value), expiry), text{value, expiry}
+			entries, want[place{0, key}] = AppendStringEntry(entries, []byte(key), []byte(value), expiry, eviction.Unknown), text{value, expiry}
 		}
 	}
-	entries = AppendStringEntry(entries, []byte("long"), make([]byte, MaxStringBytes+1), NoExpiry)
-	entries = AppendStringEntry(entries, []byte("expired"), []byte("v"), nowMs-1)
-	entries = AppendEntry(AppendEntry(entries, []byte("passed"), now-5), []byte("tat"), later)
+	entries = AppendStringEntry(entries, []byte("long"), make([]byte, MaxStringBytes+1), NoExpiry, eviction.Unknown)
+	entries = AppendStringEntry(entries, []byte("expired"), []byte("v"), nowMs-1, eviction.Unknown)
+	entries = AppendEntry(AppendEntry(entries, []byte("passed"), now-5, eviction.Unknown), []byte("tat"), later, eviction.Unknown)
 	file, s := rdbFile(10, entries), newState()
-	found, _, err := ReadRDBInto(bytes.NewReader(file), RDBOptions{NowNanos: now, Databases: 16}, s)
+	found, _, err := ReadRDB(bytes.NewReader(file), RDBOptions{NowNanos: now, Databases: 16}, s)
 	if must(t, err); !maps.Equal(s.texts, want) || len(s.tats) != 1 {
 		t.Errorf("%.30v, %v", s.texts, s.tats)
 	}
@@ -308,7 +309,7 @@ func TestStringsInRDB(t *testing.T) {
 	if got := (&Loaded{Found: found}).Warning(); got != warning || found.Expired != 2 || found.Entries != int64(len(want)+1) {
 		t.Errorf("%+v: %s", found, got)
 	}
-	_, _, err = ReadRDBInto(bytes.NewReader(file), RDBOptions{NowNanos: now, Databases: 16, Strict: true}, s)
+	_, _, err = ReadRDB(bytes.NewReader(file), RDBOptions{NowNanos: now, Databases: 16, Strict: true}, s)
 	if err == nil || !strings.Contains(err.Error(), "more than 16384 bytes") {
 		t.Error("a strict load says", err)
 	}

@@ -39,7 +39,8 @@ func (r *aofReader) dateCall(name []byte) {
 // nextTime returns the first time that a file records from an offset on, or 0. It leaves it to the load to
 // report damage.
 func (h *history) nextTime(f logFile, offset int64) int64 {
-	ahead := newHistory(LoadOptions{NowNanos: h.options.NowNanos, Databases: h.options.Databases})
+	noStrings := Discard(func([]byte) bool { return false }) // so that the shadow stays empty
+	ahead := newHistory(LoadOptions{NowNanos: h.options.NowNanos, Databases: h.options.Databases}, noStrings)
 	ahead.undatedNanos = h.options.NowNanos // so that it does not look ahead itself
 	r := newAOFReader(f.path, f.file, offset, f.size)
 	r.loaded, r.history, r.options, r.applier = &Loaded{}, ahead, ahead.options, ahead.applier

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
 )
@@ -42,10 +43,10 @@ func TestWriteThroughAcrossRewrites(t *testing.T) {
 		s.survivesKill(10)
 		rewrite, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now})
 		must(t, err)
-		must(t, rewrite.Write(0, AppendEntry(nil, []byte("10"), later)))
+		must(t, rewrite.Write(0, AppendEntry(nil, []byte("10"), later, eviction.Unknown)))
 		s.reply(20)
 		s.survivesKill(20)
-		must(t, rewrite.Finish())
+		must(t, rewrite.Finish(nil))
 		s.survivesKill(20)
 		must(t, s.rewrite())
 		s.survivesKill(20)
@@ -202,10 +203,10 @@ func TestRepliesDuringRewrite(t *testing.T) {
 		t.Errorf("replies wait for %d syncs at the start, want only that of the old increment", waits)
 	}
 	for key := range offset {
-		must(t, rewrite.Write(0, AppendEntry(nil, fmt.Append(nil, key+1), later)))
+		must(t, rewrite.Write(0, AppendEntry(nil, fmt.Append(nil, key+1), later, eviction.Unknown)))
 	}
 	waits = 0
-	must(t, rewrite.Finish())
+	must(t, rewrite.Finish(nil))
 	if waits != 0 || s.log.Err() != nil {
 		t.Errorf("replies wait for %d syncs at the end; error %v", waits, s.log.Err())
 	}
@@ -229,7 +230,7 @@ func TestIncrementFailsAtTheEndOfRewrite(t *testing.T) {
 				memory.FailWith(nil)
 			}
 		}
-		_ = rewrite.Finish() // it fails unless the base was being listed already
+		_ = rewrite.Finish(nil) // it fails unless the base was being listed already
 		if s.log.Err() == nil || !s.log.RewriteDue(s.now+maxRewriteDelay) {
 			t.Fatalf("sync %d of %d: error %v, and no rewrite is due", at+1, syncs, s.log.Err())
 		}

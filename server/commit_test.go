@@ -33,7 +33,7 @@ func TestBatchesShareAWrite(t *testing.T) {
 	defer aof.Close()
 	rewrite, err := aof.Rewrite(persistence.RDBHeader{})
 	if err == nil {
-		err = rewrite.Finish()
+		err = rewrite.Finish(nil)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -94,7 +94,7 @@ func TestRedisCLIFollows(t *testing.T) {
 
 func readCopy(t *testing.T, file io.Reader) persistence.Found {
 	t.Helper()
-	found, _, err := persistence.ReadRDB(file, persistence.RDBOptions{NowNanos: time.Now().UnixNano(), Databases: 16}, func(int, []byte, int64) {})
+	found, _, err := persistence.ReadRDB(file, persistence.RDBOptions{NowNanos: time.Now().UnixNano(), Databases: 16}, persistence.Discard(func([]byte) bool { return true }))
 	if err != nil {
 		t.Fatal(err)
 	}

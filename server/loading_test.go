@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
 )
@@ -310,8 +311,8 @@ func TestFilesAheadOfTheMachine(t *testing.T) {
 		ahead := time.Now().Add(hours).UnixNano()
 		var file bytes.Buffer
 		w := persistence.NewRDBWriter(&file, persistence.RDBHeader{ClockNanos: ahead})
-		entries := persistence.AppendEntry(nil, []byte("minute"), ahead+int64(time.Minute))
-		entries = persistence.AppendEntry(entries, []byte("over"), ahead-int64(time.Minute)) // in time by the machine's clock
+		entries := persistence.AppendEntry(nil, []byte("minute"), ahead+int64(time.Minute), eviction.Unknown)
+		entries = persistence.AppendEntry(entries, []byte("over"), ahead-int64(time.Minute), eviction.Unknown) // in time by the machine's clock
 		if err := errors.Join(w.Write(3, entries), w.Close(), os.WriteFile(filepath.Join(dir, "dump.rdb"), file.Bytes(), 0o600)); err != nil {
 			t.Fatal(err)
 		}
@@ -369,7 +370,7 @@ func TestImpossibleClockStopsTheStart(t *testing.T) {
 	var file bytes.Buffer
 	w := persistence.NewRDBWriter(&file, persistence.RDBHeader{ClockNanos: math.MaxInt64})
 	tat := time.Now().Add(time.Hour).UnixNano()
-	if err := errors.Join(w.Write(0, persistence.AppendEntry(nil, []byte("k"), tat)), w.Close(), os.WriteFile(filepath.Join(dir, "dump.rdb"), file.Bytes(), 0o600)); err != nil {
+	if err := errors.Join(w.Write(0, persistence.AppendEntry(nil, []byte("k"), tat, eviction.Unknown)), w.Close(), os.WriteFile(filepath.Join(dir, "dump.rdb"), file.Bytes(), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	configuration := config.Default()

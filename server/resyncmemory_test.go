@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
 	"github.com/cellserver/cellserver/persistence"
@@ -18,9 +19,9 @@ import (
 func fullResync(t *testing.T, digit string, keys int) string {
 	t.Helper()
 	tatNanos, _ := tat(1000)
-	entries := persistence.AppendEntry(nil, []byte(digit), tatNanos)
+	entries := persistence.AppendEntry(nil, []byte(digit), tatNanos, eviction.Unknown)
 	for i := range keys - 1 {
-		entries = persistence.AppendEntry(entries, fmt.Append(nil, strings.Repeat(digit, 1000), i), tatNanos)
+		entries = persistence.AppendEntry(entries, fmt.Append(nil, strings.Repeat(digit, 1000), i), tatNanos, eviction.Unknown)
 	}
 	var file strings.Builder
 	w := persistence.NewRDBWriter(&file, persistence.RDBHeader{ForReplica: true})
@@ -93,7 +94,7 @@ func TestResyncDropsKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := filepath.Join(s.config().Dir, s.config().DBFilename)
-	saved, err := persistence.LoadSnapshot(vfs.OS{}, path, persistence.LoadOptions{NowNanos: s.clock.Now(), Databases: 1}, persistence.Discard)
+	saved, err := persistence.LoadSnapshot(vfs.OS{}, path, persistence.LoadOptions{NowNanos: s.clock.Now(), Databases: 1}, persistence.Discard(func([]byte) bool { return true }))
 	if err != nil || saved.Stream.Offset != 0 || strings.Trim(saved.Stream.ID, "12") == "" {
 		t.Errorf("the snapshot claims a history: %+v, %v", saved, err)
 	}

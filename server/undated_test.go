@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/persistence"
 )
@@ -32,7 +33,7 @@ func TestUndatedCallsKeepCallersLimited(t *testing.T) {
 					"appendonlydir/appendonly.aof.1.incr.aof": strings.Repeat(encode(strings.Fields(call)...), 5) + encode("SET", "plan", "pro"),
 				}
 				if hasSnapshot {
-					files["dump.rdb"] = rdb(0, persistence.AppendEntry(nil, []byte("k"), time.Now().Add(89*time.Second).UnixNano()))
+					files["dump.rdb"] = rdb(0, persistence.AppendEntry(nil, []byte("k"), time.Now().Add(89*time.Second).UnixNano(), eviction.Unknown))
 				}
 				for name, content := range files {
 					path := filepath.Join(s.dir, name)

@@ -47,7 +47,7 @@ func TestLevelsInSnapshots(t *testing.T) {
 	} {
 		l := newSet(keyspace.NewHasher(), 1).NewLoad()
 		file := strings.NewReader("REDIS0010" + header + entries + end)
-		if _, _, err := persistence.ReadRDBInto(file, persistence.RDBOptions{Databases: 1}, l); err != nil {
+		if _, _, err := persistence.ReadRDB(file, persistence.RDBOptions{Databases: 1}, l); err != nil {
 			t.Fatal(err)
 		}
 		wantLevels(t, l, want)

@@ -12,7 +12,7 @@ import (
 	"github.com/cellserver/cellserver/keyspace"
 )
 
-// A Sink applies to a set what files or a master say. It is a persistence.StringSink. The caller must have all shards.
+// A Sink applies to a set what files or a master say. It is a persistence.Sink. The caller must have all shards.
 type Sink struct {
 	*Set
 	PutBackNanos int64 // how much earlier all times are here than in the loaded files

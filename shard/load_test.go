@@ -13,9 +13,9 @@ import (
 )
 
 var (
-	_ persistence.StringSink = (*Sink)(nil)
-	_ engine.Effects         = (*persistence.ShardLog)(nil)
-	_ engine.Effects         = (*replication.Feed)(nil)
+	_ persistence.Sink = (*Sink)(nil)
+	_ engine.Effects   = (*persistence.ShardLog)(nil)
+	_ engine.Effects   = (*replication.Feed)(nil)
 )
 
 func TestFilesAndEngineAgreeOnLimits(t *testing.T) {

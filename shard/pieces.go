@@ -93,7 +93,7 @@ func encodePiece(e *engine.Engine, db int, cursor uint64, buf []byte) (next uint
 
 func appendEntry(buf, key []byte, v engine.Value, level eviction.Level) []byte {
 	if v.IsTAT() {
-		return persistence.AppendLeveledEntry(buf, key, v.TATNanos, level)
+		return persistence.AppendEntry(buf, key, v.TATNanos, level)
 	}
-	return persistence.AppendLeveledStringEntry(buf, key, v.Bytes, v.ExpiryMillis, level)
+	return persistence.AppendStringEntry(buf, key, v.Bytes, v.ExpiryMillis, level)
 }

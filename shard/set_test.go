@@ -7,6 +7,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/persistence"
 )
@@ -198,7 +199,7 @@ func TestPiecesHaveEveryKeyOnce(t *testing.T) {
 	for db, keys := range map[int]int{0: 5000, 7: 10, 1: 0} {
 		want := 0
 		for i := range keys {
-			want += len(persistence.AppendEntry(nil, fmt.Append(nil, i), hour))
+			want += len(persistence.AppendEntry(nil, fmt.Append(nil, i), hour, eviction.Unknown))
 		}
 		if len(got[db]) != want {
 			t.Errorf("database %d takes %d bytes, not %d", db, len(got[db]), want)

@@ -22,7 +22,7 @@ type newHashes struct{ tats, strings []uint64 }
 
 // Stage makes Store and StoreString hold back their entries, which loads many new keys much faster.
 // Until StoreStaged has returned false, the keys must not be looked at or changed in any other way,
-// except by eviction and Discard. persistence.ReadRDBInto calls both.
+// except by eviction and Discard. persistence.ReadRDB calls both.
 func (l *Load) Stage() {
 	if l.staged == nil {
 		l.staged = new(staged)

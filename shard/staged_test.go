@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/invariants"
 	"github.com/cellserver/cellserver/internal/slab"
 	"github.com/cellserver/cellserver/internal/staging"
@@ -26,7 +27,7 @@ func rdbOf(items ...[]byte) []byte {
 
 func tatEntries(prefix string, n int, tatNanos int64) (entries []byte) {
 	for i := range n {
-		entries = persistence.AppendEntry(entries, fmt.Appendf(nil, "%s%012d", prefix, i), tatNanos+int64(i))
+		entries = persistence.AppendEntry(entries, fmt.Appendf(nil, "%s%012d", prefix, i), tatNanos+int64(i), eviction.Unknown)
 	}
 	return entries
 }
@@ -34,7 +35,7 @@ func tatEntries(prefix string, n int, tatNanos int64) (entries []byte) {
 // readStream reads a file as a replica does, which does not know its length.
 func readStream(file []byte, sink persistence.Sink, progress func(int64) error) error {
 	options := persistence.RDBOptions{NowNanos: loadNanos, Databases: engine.Databases, Progress: progress}
-	_, _, err := persistence.ReadRDBInto(io.MultiReader(bytes.NewReader(file)), options, sink)
+	_, _, err := persistence.ReadRDB(io.MultiReader(bytes.NewReader(file)), options, sink)
 	return err
 }
 
@@ -77,11 +78,11 @@ func TestStagedLoadEqualsDirectLoad(t *testing.T) {
 		}
 		switch random.IntN(4) {
 		case 0:
-			entries = persistence.AppendStringEntry(entries, key, value, engine.NoExpiry)
+			entries = persistence.AppendStringEntry(entries, key, value, engine.NoExpiry, eviction.Unknown)
 		case 1:
-			entries = persistence.AppendStringEntry(entries, key, value, loadNanos/1e6+int64(i))
+			entries = persistence.AppendStringEntry(entries, key, value, loadNanos/1e6+int64(i), eviction.Unknown)
 		default:
-			entries = persistence.AppendEntry(entries, key, loadNanos+int64(i-1000)*1e6)
+			entries = persistence.AppendEntry(entries, key, loadNanos+int64(i-1000)*1e6, eviction.Unknown)
 		}
 	}
 	for name, set := range map[string]*Set{"one shard": New(1), "three shards": New(3), "cluster": NewForSlots(2)} {

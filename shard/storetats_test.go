@@ -26,7 +26,7 @@ func randomAOF(t *testing.T, seed uint64, nowNanos int64) persistence.Place {
 	check(err)
 	rewrite, err := log.Rewrite(persistence.RDBHeader{ClockNanos: nowNanos})
 	check(err)
-	check(rewrite.Finish())
+	check(rewrite.Finish(nil))
 	random, out, level := rand.New(rand.NewPCG(seed, 0)), log.Shard(true), new(eviction.Level)
 	out.ReadLevelsFrom(level)
 	for range 8000 {

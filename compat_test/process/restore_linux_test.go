@@ -17,6 +17,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/restore"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/persistence"
@@ -29,7 +30,7 @@ func backupOf(t *testing.T, n int, databases ...int) []byte {
 	for _, db := range databases {
 		var entries []byte
 		for i := range n {
-			entries = persistence.AppendStringEntry(entries, fmt.Append(nil, "key:", i), fmt.Appendf(nil, "%-100d", db), time.Now().Add(time.Hour).UnixMilli())
+			entries = persistence.AppendStringEntry(entries, fmt.Append(nil, "key:", i), fmt.Appendf(nil, "%-100d", db), time.Now().Add(time.Hour).UnixMilli(), eviction.Unknown)
 		}
 		if err := w.Write(db, entries); err != nil {
 			t.Fatal(err)

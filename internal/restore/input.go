@@ -18,7 +18,7 @@ type input struct {
 }
 
 // discard is the sink of a check. It wants all strings, so that they are checked too.
-var discard = persistence.DiscardLike(func([]byte) bool { return true })
+var discard = persistence.Discard(func([]byte) bool { return true })
 
 // check reads a backup to its end. A pipe can be read only once, so check copies it to a temporary file
 // meanwhile, and stops at its first fault. The caller must close the input, even after an error.

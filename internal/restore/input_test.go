@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/persistence"
 )
 
@@ -19,7 +20,7 @@ func pipeOfBackup(t *testing.T, mebibytes int) *os.File {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { r.Close() })
-	entry := persistence.AppendStringEntry(nil, []byte("k"), bytes.Repeat([]byte("v"), 1<<10), persistence.NoExpiry)
+	entry := persistence.AppendStringEntry(nil, []byte("k"), bytes.Repeat([]byte("v"), 1<<10), persistence.NoExpiry, eviction.Unknown)
 	entries := bytes.Repeat(entry, 1<<10)
 	go func() {
 		defer w.Close()

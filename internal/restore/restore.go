@@ -51,7 +51,7 @@ func Run(connect func(db int) (rueidis.Client, error), files []*os.File, out io.
 	}
 	defer client.Close()
 	options = optionsFor(client, before)
-	s := &sender{StringSink: discard, root: root, connect: connect, first: client, client: client}
+	s := &sender{Sink: discard, root: root, connect: connect, first: client, client: client}
 	defer s.use(0)
 	options.Progress = func(int64) error { return s.err }
 	var usable, otherDatabases int64
@@ -110,7 +110,7 @@ func optionsFor(client rueidis.Client, m masters) persistence.RDBOptions {
 func read(name string, file io.Reader, options persistence.RDBOptions, sink persistence.Sink) (persistence.Found, error) {
 	const endless = 1 << 62
 	source := &io.LimitedReader{R: file, N: endless} // N counts the bytes that are read
-	found, size, err := persistence.ReadRDBInto(source, options, sink)
+	found, size, err := persistence.ReadRDB(source, options, sink)
 	if err == nil {
 		_, err = io.CopyN(io.Discard, source, markBytes+1)
 		if rest := endless - source.N - size; rest != 0 && rest != markBytes {

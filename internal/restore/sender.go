@@ -24,7 +24,7 @@ const (
 
 // A sender is the loader's sink. After an error it sends nothing more.
 type sender struct {
-	persistence.StringSink // wants all strings, and has the methods that only an AOF needs
+	persistence.Sink // wants all strings, and has the methods that only an AOF needs
 
 	root          fs.FS
 	connect       func(db int) (rueidis.Client, error)

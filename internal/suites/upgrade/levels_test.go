@@ -45,7 +45,7 @@ func levelsInSnapshot(t *testing.T, path string) map[string]eviction.Level {
 	file, err := os.ReadFile(path)
 	check(t, err)
 	load := shard.New(1).NewLoad()
-	_, _, err = persistence.ReadRDBInto(bytes.NewReader(file), persistence.RDBOptions{Databases: 1}, load)
+	_, _, err = persistence.ReadRDB(bytes.NewReader(file), persistence.RDBOptions{Databases: 1}, load)
 	check(t, err)
 	levels, e := map[string]eviction.Level{}, load.At(0).Engine()
 	e.EachValue(0, func(key []byte, v engine.Value) { levels[string(key)] = e.VisitedLevel(0, v) })

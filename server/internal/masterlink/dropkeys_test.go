@@ -99,7 +99,7 @@ func TestAOFKeepsTheOldKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := rewrite.Finish(); err != nil {
+	if err := rewrite.Finish(nil); err != nil {
 		t.Fatal(err)
 	}
 	f.AOF = func() *persistence.Log { return aof }

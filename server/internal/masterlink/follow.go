@@ -286,7 +286,7 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 		},
 	}
 	heard := f.readMasterClock(&options, data, asked)
-	found, _, err := persistence.ReadRDBInto(payload, options, data)
+	found, _, err := persistence.ReadRDB(payload, options, data)
 	if err == nil {
 		_, err = io.Copy(io.Discard, payload)
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
@@ -189,7 +190,7 @@ func (f *fixture) rdb(completeAt int64) string {
 		ClockNanos: f.Clock.Now(), ForReplica: true,
 		Stream: persistence.StreamPlace{ID: masterID, Offset: 500, DB: 2},
 	})
-	_ = w.Write(0, persistence.AppendEntry(nil, []byte("new"), f.tat())) // Close returns the error
+	_ = w.Write(0, persistence.AppendEntry(nil, []byte("new"), f.tat(), eviction.Unknown)) // Close returns the error
 	w.CompleteAt(completeAt)
 	if err := w.Close(); err != nil {
 		f.t.Fatal(err)

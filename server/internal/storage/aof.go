@@ -167,7 +167,7 @@ func (s *Store) writeBase(aof *persistence.Log, rewrite *persistence.Rewrite, us
 		rewrite.Abort(err)
 		return err
 	}
-	return rewrite.FinishSlowly(out.pausesUntil(time.Now().Add(maxRemoval)))
+	return rewrite.Finish(out.pausesUntil(time.Now().Add(maxRemoval)))
 }
 
 // rewriteTimes records how long rewrites take.

@@ -79,7 +79,7 @@ func newLoad(s *Store) *load {
 func (l *load) run() (*persistence.Log, error) {
 	l.order = l.store.orderOfFiles(l.config)
 	if l.config.AcceptMachineClock {
-		found, _, err := l.read(persistence.DiscardLike(l.data.KeepsString))
+		found, _, err := l.read(persistence.Discard(l.data.KeepsString))
 		if err != nil {
 			return nil, err
 		}

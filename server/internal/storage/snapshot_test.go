@@ -206,7 +206,7 @@ func TestSnapshotDuringIncrements(t *testing.T) {
 				return master.Apply(bytes.Fields([]byte(command)), persistence.Times{})
 			}))
 			path := filepath.Join(f.Config().Dir, f.Config().DBFilename)
-			loaded, err := persistence.LoadSnapshot(f.disk, path, persistence.LoadOptions{Databases: 1}, persistence.Discard)
+			loaded, err := persistence.LoadSnapshot(f.disk, path, persistence.LoadOptions{Databases: 1}, persistence.Discard(func([]byte) bool { return true }))
 			if f.must(err); (loaded.Stream == f.place) != resumes {
 				t.Errorf("during %s: the snapshot is at %+v", command, loaded.Stream)
 			}

@@ -75,7 +75,7 @@ func (l *load) passOverSnapshot() error {
 func (l *load) snapshotDiffers() bool {
 	options := l.options
 	options.Shadow = nil
-	sink := &comparison{StringSink: persistence.DiscardLike(l.data.KeepsString), loaded: l.data}
+	sink := &comparison{Sink: persistence.Discard(l.data.KeepsString), loaded: l.data}
 	if _, err := persistence.LoadSnapshot(l.store.Disk, snapshotPath(l.config), options, sink); err != nil {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
@@ -84,8 +84,8 @@ func (l *load) snapshotDiffers() bool {
 
 // A comparison is a sink that looks up each entry among the loaded keys.
 type comparison struct {
-	persistence.StringSink
-	loaded  persistence.StringSink
+	persistence.Sink
+	loaded  persistence.Sink
 	keys    int
 	differs bool
 }

@@ -46,7 +46,7 @@ func checkFiles(call *cli.Call) error {
 			}
 			continue
 		}
-		checked, err := persistence.CheckInto(vfs.OS{}, path, fix, options, persistence.DiscardLike(server.KeepsString))
+		checked, err := persistence.Check(vfs.OS{}, path, fix, options, persistence.Discard(server.KeepsString))
 		if err != nil {
 			unread = append(unread, err)
 			continue
