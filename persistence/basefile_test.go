@@ -9,6 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // turnOffAndOn does what CONFIG SET appendonly no and yes do.
@@ -43,7 +44,7 @@ func TestRewriteOutlivesItsLog(t *testing.T) {
 		for _, which := range []string{"the first rewrite", "a later rewrite"} {
 			for at := range 4 {
 				t.Run(fmt.Sprint(which, " ", name, " before step ", at), func(t *testing.T) {
-					s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always})
+					s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always})
 					s.set(0, "before", later)
 					must(t, s.pass())
 					if which == "the first rewrite" {
@@ -75,7 +76,7 @@ func TestRewriteOutlivesItsLog(t *testing.T) {
 }
 
 func TestOutdatedRewriteFreesItsSpace(t *testing.T) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always})
 	rewrite := s.beginRewrite()
 	s.log.StartOver()
 	if rewrite.Finish(nil) == nil {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // checkOptions are those of a start.
@@ -59,7 +60,7 @@ func TestCheckTornTail(t *testing.T) {
 		}
 	}
 	putFile(t, s.disk, "appendonlydir", path, content[:len(content)-1])
-	failOn(s.disk, vfs.OpSync, ".torn.3")
+	failOn(s.disk, vfstest.OpSync, ".torn.3")
 	if _, err := Check(s.disk, path, true, checkOptions, discardAll); !errors.Is(err, syscall.EIO) {
 		t.Error(err)
 	}
@@ -85,7 +86,7 @@ func TestCheckDamage(t *testing.T) {
 }
 
 func TestCheckRDB(t *testing.T) {
-	disk := vfs.NewDisk(1)
+	disk := vfstest.NewDisk(1)
 	content := string(rdbFile(10, entryOf("k", later), "\x01\x01l\x00"))
 	putFile(t, disk, ".", "dump.rdb", content)
 	if c := checked(t, disk, "dump.rdb", true); c.Err != nil || c.String() != fmt.Sprintf(
@@ -112,7 +113,7 @@ func TestCheckAgreesWithLoad(t *testing.T) {
 		{"followed by a command", whole + respOf("DEL k"), "0 commands: sound; the 20 bytes after its end are ignored", true},
 		{"a log", respOf("DEL k"), "not an RDB file. Restore it from a backup", false},
 	} {
-		disk := vfs.NewDisk(1)
+		disk := vfstest.NewDisk(1)
 		putFile(t, disk, ".", "dump.rdb", c.content)
 		_, err := LoadSnapshot(disk, "dump.rdb", checkOptions, newState())
 		if (err == nil) != c.sound || err != nil && strings.Count(err.Error(), "dump.rdb") != 1 {
@@ -187,7 +188,7 @@ func TestCheckManifest(t *testing.T) {
 
 // TestLaterKindIsNoDamage: a file written by a later server is not reported as damaged.
 func TestLaterKindIsNoDamage(t *testing.T) {
-	disk := vfs.NewDisk(1)
+	disk := vfstest.NewDisk(1)
 	putFile(t, disk, ".", "dump.rdb", string(rdbFile(16, "\x64\x01k\x01")))
 	want := "dump.rdb is of a later kind: at offset 12 is a value of type 100, which this version cannot read. Delete that where it was written, and write the file again"
 	if _, err := LoadSnapshot(disk, "dump.rdb", checkOptions, newState()); !errors.Is(err, ErrDamage) || err.Error() != want {
@@ -224,7 +225,7 @@ func TestCheckAgreesWithAStart(t *testing.T) {
 		"a base of another kind": {"1.base.rdb", foreign, "1.incr.aof", respOf("DEL visits", "SWAPDB 0 1", "FLUSHDB")},
 	}
 	for name, parts := range files {
-		disk := vfs.NewDisk(1)
+		disk := vfstest.NewDisk(1)
 		at := onDisk(disk)
 		path, manifest := at.manifestPath(), ""
 		for i := 0; i < len(parts); i += 2 {
@@ -296,7 +297,7 @@ func TestStrictSaysWhatItRefuses(t *testing.T) {
 		{"appendonly.aof", respOf("INCR visits"), `it holds commands that change no limiter keys, and strict-load refuses them: "INCR"` + more},
 		{"appendonly.aof", respOf("CL.THROTTLE a 1 1 60"), "it holds CL.THROTTLE commands of which nothing tells when they were made, and strict-load refuses them"},
 	} {
-		disk := vfs.NewDisk(1)
+		disk := vfstest.NewDisk(1)
 		putFile(t, disk, ".", c.file, c.content)
 		options := loadOptions
 		options.Strict = true

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 const gone = int64(-1)
@@ -223,9 +223,9 @@ func (c *trial) fault() {
 	case 0:
 		c.disk.SetCapacity(int64(c.random.IntN(3000)))
 	case 1:
-		kinds := []vfs.Kind{vfs.OpSync, vfs.OpWrite, vfs.OpTruncate, vfs.OpCreate, vfs.OpRename, vfs.OpSyncDir, vfs.OpRemove}
+		kinds := []vfstest.Kind{vfstest.OpSync, vfstest.OpWrite, vfstest.OpTruncate, vfstest.OpCreate, vfstest.OpRename, vfstest.OpSyncDir, vfstest.OpRemove}
 		kind, random := kinds[c.random.IntN(len(kinds))], rand.New(rand.NewPCG(c.random.Uint64(), 0))
-		c.disk.FailWith(func(op vfs.Operation) error {
+		c.disk.FailWith(func(op vfstest.Operation) error {
 			if op.Kind == kind && random.IntN(2) == 0 {
 				return syscall.EIO
 			}
@@ -239,7 +239,7 @@ func (c *trial) fault() {
 // powerFailsSoon lets some operations succeed and then none, so the crash that follows interrupts whatever is being done.
 func (c *trial) powerFailsSoon() {
 	left := c.random.IntN(30)
-	c.disk.FailWith(func(vfs.Operation) error {
+	c.disk.FailWith(func(vfstest.Operation) error {
 		if left--; left < 0 {
 			return syscall.EIO
 		}
@@ -335,7 +335,7 @@ func TestCrashes(t *testing.T) {
 
 func tryToDestroy(t *testing.T, policy Policy, seed uint64) {
 	c := &trial{
-		shop:         openShop(t, onDisk(vfs.NewDisk(seed)), Settings{Policy: policy}),
+		shop:         openShop(t, onDisk(vfstest.NewDisk(seed)), Settings{Policy: policy}),
 		random:       rand.New(rand.NewPCG(seed, 1)),
 		lives:        map[place]*life{},
 		policy:       policy,

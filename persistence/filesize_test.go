@@ -6,13 +6,13 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // limitWrites makes writes to the files whose names contain a text fail as at a limit on file size.
-func limitWrites(disk *vfs.Disk, name string) {
-	disk.FailWith(func(op vfs.Operation) error {
-		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, name) {
+func limitWrites(disk *vfstest.Disk, name string) {
+	disk.FailWith(func(op vfstest.Operation) error {
+		if op.Kind == vfstest.OpWrite && strings.Contains(op.Name, name) {
 			return syscall.EFBIG
 		}
 		return nil
@@ -24,7 +24,7 @@ func limitWrites(disk *vfs.Disk, name string) {
 func TestFileSizeLimit(t *testing.T) {
 	for _, policy := range []Policy{Always, EverySecond, No} {
 		for _, percentage := range []int{0, 100} {
-			s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: policy, RewritePercentage: percentage, RewriteMinBytes: 1 << 20})
+			s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: policy, RewritePercentage: percentage, RewriteMinBytes: 1 << 20})
 			s.set(0, "before", later)
 			s.wait(2 * second)
 			limitWrites(s.disk, s.log.disk.current.name)
@@ -48,7 +48,7 @@ func TestFileSizeLimit(t *testing.T) {
 
 // TestFileSizeLimitForAllFiles: rewrites that can't help are postponed, and lose nothing.
 func TestFileSizeLimitForAllFiles(t *testing.T) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: EverySecond, RewritePercentage: 100, RewriteMinBytes: 1 << 20})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: EverySecond, RewritePercentage: 100, RewriteMinBytes: 1 << 20})
 	limitWrites(s.disk, "")
 	s.set(0, "meanwhile", later)
 	s.wait(2 * second)

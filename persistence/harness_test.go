@@ -6,6 +6,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 func must(t testing.TB, err error) {
@@ -21,7 +22,7 @@ var testPlace = Place{Dir: ".", DirName: "appendonlydir", FileName: "appendonly.
 type shop struct {
 	t      testing.TB
 	place  Place
-	disk   *vfs.Disk
+	disk   *vfstest.Disk
 	log    *Log
 	state  *state
 	shards [2]*ShardLog
@@ -32,7 +33,7 @@ type shop struct {
 func openShop(t testing.TB, at Place, settings Settings) *shop {
 	t.Helper()
 	s := &shop{t: t, place: at, state: newState(), now: now}
-	s.disk, _ = at.FS.(*vfs.Disk)
+	s.disk, _ = at.FS.(*vfstest.Disk)
 	loaded, err := LoadLog(at, loadOptions, s.state)
 	if loaded == nil && err == nil || loaded != nil && err != nil && loaded.manifest == nil {
 		t.Fatal(loaded, err)

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -33,7 +33,7 @@ func respOf(lines ...string) string {
 // logOf puts a log of one increment on a disk.
 func logOf(t testing.TB, content string) Place {
 	t.Helper()
-	disk := vfs.NewDisk(1)
+	disk := vfstest.NewDisk(1)
 	at := onDisk(disk)
 	putFile(t, disk, "appendonlydir", at.manifestPath(), "file appendonly.aof.1.incr.aof seq 1 type i\n")
 	putFile(t, disk, "appendonlydir", at.path("appendonly.aof.1.incr.aof"), content)
@@ -297,7 +297,7 @@ func TestTimeHoldsPerLog(t *testing.T) {
 		}
 	}
 	// A single file of Redis before 7 that begins with an RDB file, as its base.
-	disk := vfs.NewDisk(1)
+	disk := vfstest.NewDisk(1)
 	putFile(t, disk, ".", "appendonly.aof", base+call("a")+"#TS:1700000001\n"+call("b"))
 	got := newState()
 	if loaded, err := LoadLog(onDisk(disk), loadOptions, got); err != nil || len(got.calls) != 2 || loaded.Warning() != "" {
@@ -324,7 +324,7 @@ func TestLoadRenamed(t *testing.T) {
 		loaded.Warning() != `left out: 4 other commands; among the commands: "X", "ALL", "PUT", "DEL2"` {
 		t.Errorf("without the names: %s, %v", loaded.Warning(), err)
 	}
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always})
 	s.set(0, "k", later)
 	s.set(0, "gone", later)
 	must(t, s.pass())
@@ -368,7 +368,7 @@ func TestWaitingIsBounded(t *testing.T) {
 
 // TestKeepLeftOut: each file is kept once, whatever was kept before.
 func TestKeepLeftOut(t *testing.T) {
-	disk := vfs.NewDisk(1)
+	disk := vfstest.NewDisk(1)
 	for i, want := range []string{"dump.rdb.left-out", "dump.rdb.left-out.2", "dump.rdb.left-out.3"} {
 		putFile(t, disk, ".", "new", string(rdbFile(10, fmt.Sprintf("\x01\x01%d\x00", i))))
 		must(t, disk.Rename("new", "dump.rdb")) // as an operator or a snapshot puts it there
@@ -382,7 +382,7 @@ func TestKeepLeftOut(t *testing.T) {
 			}
 		}
 	}
-	failOn(disk, vfs.OpLink, "")
+	failOn(disk, vfstest.OpLink, "")
 	loaded, err := LoadSnapshot(disk, "dump.rdb", loadOptions, newState())
 	must(t, err)
 	if names, err := loaded.KeepLeftOut(disk); !errors.Is(err, syscall.EIO) || len(names) != 0 {
@@ -404,7 +404,7 @@ func TestExamples(t *testing.T) {
 
 // TestImpossibleClocks are refused, wherever they occur, unless the options say to ignore them.
 func TestImpossibleClocks(t *testing.T) {
-	disk := vfs.NewDisk(1)
+	disk := vfstest.NewDisk(1)
 	number := func(n int64) string { return string(appendString(nil, fmt.Append(nil, n))) }
 	block := func(clock int64) string {
 		e := encoder{}
@@ -465,10 +465,10 @@ func TestImpossibleClocks(t *testing.T) {
 }
 
 func TestNoLog(t *testing.T) {
-	if loaded, err := LoadLog(onDisk(vfs.NewDisk(1)), loadOptions, newState()); !errors.Is(err, fs.ErrNotExist) || loaded != nil {
+	if loaded, err := LoadLog(onDisk(vfstest.NewDisk(1)), loadOptions, newState()); !errors.Is(err, fs.ErrNotExist) || loaded != nil {
 		t.Error(loaded, err)
 	}
-	if loaded, err := LoadSnapshot(vfs.NewDisk(1), "dump.rdb", loadOptions, newState()); !errors.Is(err, fs.ErrNotExist) || loaded != nil {
+	if loaded, err := LoadSnapshot(vfstest.NewDisk(1), "dump.rdb", loadOptions, newState()); !errors.Is(err, fs.ErrNotExist) || loaded != nil {
 		t.Error(loaded, err)
 	}
 }
@@ -550,7 +550,7 @@ func TestTornFileAmidOthers(t *testing.T) {
 
 // blocks returns a log of one base and one increment of ours, in which a change is synced after the other.
 func blocks(t *testing.T, changes int) (*shop, string) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always})
 	for i := range changes {
 		s.set(0, fmt.Sprint("k", i), later)
 		must(t, s.pass())
@@ -615,7 +615,7 @@ func TestOwnDamage(t *testing.T) {
 }
 
 func TestLoadProgress(t *testing.T) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always})
 	for i := range 20_000 {
 		s.set(0, fmt.Sprint(i), later)
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 func TestBatchKeepsTheLastEffect(t *testing.T) {
@@ -69,7 +69,7 @@ func TestPolicyNames(t *testing.T) {
 
 // TestLogFormat shows a whole log.
 func TestLogFormat(t *testing.T) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always, Timestamps: true})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always, Timestamps: true})
 	s.set(0, "k", 1900000000000000001)
 	s.set(3, "k", later)
 	must(t, s.pass())
@@ -101,7 +101,7 @@ func TestLogFormat(t *testing.T) {
 // TestCoalescing: a key that changes a thousand times within a second costs one record.
 func TestCoalescing(t *testing.T) {
 	for _, policy := range []Policy{EverySecond, No} {
-		s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: policy})
+		s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: policy})
 		s.wait(second)
 		before := s.log.Stats().Records
 		for i := range 1000 {
@@ -120,7 +120,7 @@ func TestCoalescing(t *testing.T) {
 // TestFullBatches: the effects of very many new keys, or of long ones, do not stay in memory until the second is over.
 func TestFullBatches(t *testing.T) {
 	for _, keyLength := range []int{16, 10_000} {
-		s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: EverySecond})
+		s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: EverySecond})
 		var b Batch
 		s.log.Collect(&b, now) // from here on it is the same second
 		const most = 2 << 20
@@ -139,7 +139,7 @@ func TestFullBatches(t *testing.T) {
 
 // TestEverySecondIsSoon: what is done is on disk within little more than a second.
 func TestEverySecondIsSoon(t *testing.T) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: EverySecond})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: EverySecond})
 	for i := range 30 {
 		s.set(0, fmt.Sprint(i), later)
 		s.wait(13 * second / 10)
@@ -151,7 +151,7 @@ func TestEverySecondIsSoon(t *testing.T) {
 }
 
 func TestAlwaysSharesSyncs(t *testing.T) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always})
 	var wait sync.WaitGroup
 	for worker := range 8 {
 		wait.Go(func() {
@@ -176,7 +176,7 @@ func TestAlwaysSharesSyncs(t *testing.T) {
 // TestFullDisk: writes are refused under Always and wait under EverySecond, and all is well when there is room again.
 func TestFullDisk(t *testing.T) {
 	for _, policy := range []Policy{Always, EverySecond, No} {
-		s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: policy})
+		s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: policy})
 		s.set(0, "before", later)
 		must(t, s.pass())
 		s.wait(2 * second)
@@ -219,7 +219,7 @@ func TestFullDisk(t *testing.T) {
 // TestFullDiskForLong: new keys that keep coming while the disk is full do not fill the memory. A new base has them all.
 func TestFullDiskForLong(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: EverySecond})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: EverySecond})
 	s.disk.SetCapacity(400)
 	const keyLength = 10_000
 	const keys = maxQueuedBytes/keyLength + 1
@@ -244,9 +244,9 @@ func TestFullDiskForLong(t *testing.T) {
 }
 
 // failOn makes one kind of operation fail, on names that contain a text, and counts.
-func failOn(disk *vfs.Disk, kind vfs.Kind, name string) *int {
+func failOn(disk *vfstest.Disk, kind vfstest.Kind, name string) *int {
 	failed := new(int)
-	disk.FailWith(func(op vfs.Operation) error {
+	disk.FailWith(func(op vfstest.Operation) error {
 		if op.Kind != kind || !strings.Contains(op.Name, name) {
 			return nil
 		}
@@ -260,11 +260,11 @@ func failOn(disk *vfs.Disk, kind vfs.Kind, name string) *int {
 func TestFailedSync(t *testing.T) {
 	for _, policy := range []Policy{Always, EverySecond} {
 		for seed := range uint64(20) {
-			s := openShop(t, onDisk(vfs.NewDisk(seed)), Settings{Policy: policy})
+			s := openShop(t, onDisk(vfstest.NewDisk(seed)), Settings{Policy: policy})
 			s.set(0, "before", later)
 			must(t, s.pass())
 			s.wait(2 * second)
-			failed := failOn(s.disk, vfs.OpSync, ".1.incr.aof")
+			failed := failOn(s.disk, vfstest.OpSync, ".1.incr.aof")
 			s.set(0, "during", later)
 			if err := s.pass(); policy == Always && !errors.Is(err, syscall.EIO) {
 				t.Fatal(err)
@@ -275,7 +275,7 @@ func TestFailedSync(t *testing.T) {
 			}
 			s.set(0, "after", later)
 			_ = s.pass() // refused under Always
-			failOn(s.disk, vfs.OpSync, "base.rdb")
+			failOn(s.disk, vfstest.OpSync, "base.rdb")
 			if err := s.rewrite(); !errors.Is(err, syscall.EIO) || s.log.RewriteDue(s.now) {
 				t.Fatal(err)
 			}
@@ -298,13 +298,13 @@ func TestFailedSync(t *testing.T) {
 
 // TestFailedSyncDoomsARewrite: a rewrite under way counts on the increment that was given up.
 func TestFailedSyncDoomsARewrite(t *testing.T) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always})
 	r, err := s.log.Rewrite(RDBHeader{})
 	must(t, err)
 	if _, err := s.log.Rewrite(RDBHeader{}); err != ErrRewriting {
 		t.Error(err)
 	}
-	failOn(s.disk, vfs.OpSync, "incr.aof")
+	failOn(s.disk, vfstest.OpSync, "incr.aof")
 	s.set(0, "k", later)
 	if err := s.pass(); !errors.Is(err, syscall.EIO) {
 		t.Fatal(err)
@@ -323,21 +323,21 @@ func TestFailedSyncDoomsARewrite(t *testing.T) {
 // TestRewriteFailures: whatever fails in a rewrite, the log goes on and nothing is lost.
 func TestRewriteFailures(t *testing.T) {
 	for _, failure := range []struct {
-		kind vfs.Kind
+		kind vfstest.Kind
 		name string
 	}{
-		{vfs.OpCreate, "incr.aof"}, {vfs.OpWrite, "2.incr.aof"}, {vfs.OpSync, "2.incr.aof"}, {vfs.OpSyncDir, ""},
-		{vfs.OpCreate, "manifest"}, {vfs.OpWrite, "manifest"}, {vfs.OpSync, "manifest"}, {vfs.OpRename, "manifest"},
-		{vfs.OpCreate, "base"}, {vfs.OpWrite, "base"}, {vfs.OpSync, "base"}, {vfs.OpRename, "base"}, {vfs.OpRemove, ""},
+		{vfstest.OpCreate, "incr.aof"}, {vfstest.OpWrite, "2.incr.aof"}, {vfstest.OpSync, "2.incr.aof"}, {vfstest.OpSyncDir, ""},
+		{vfstest.OpCreate, "manifest"}, {vfstest.OpWrite, "manifest"}, {vfstest.OpSync, "manifest"}, {vfstest.OpRename, "manifest"},
+		{vfstest.OpCreate, "base"}, {vfstest.OpWrite, "base"}, {vfstest.OpSync, "base"}, {vfstest.OpRename, "base"}, {vfstest.OpRemove, ""},
 	} {
 		t.Run(fmt.Sprint(failure), func(t *testing.T) {
 			for seed := range uint64(10) {
-				s := openShop(t, onDisk(vfs.NewDisk(seed)), Settings{Policy: Always})
+				s := openShop(t, onDisk(vfstest.NewDisk(seed)), Settings{Policy: Always})
 				s.set(0, "before", later)
 				must(t, s.pass())
 				failed := failOn(s.disk, failure.kind, failure.name)
 				err := s.rewrite()
-				if (err == nil) != (failure.kind == vfs.OpRemove) || *failed == 0 {
+				if (err == nil) != (failure.kind == vfstest.OpRemove) || *failed == 0 {
 					t.Fatal(err, *failed)
 				}
 				s.disk.FailWith(nil)
@@ -362,7 +362,7 @@ func TestRewriteFailures(t *testing.T) {
 }
 
 func TestRewriteDue(t *testing.T) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always, RewritePercentage: 100, RewriteMinBytes: 2000})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always, RewritePercentage: 100, RewriteMinBytes: 2000})
 	rewrites := 0
 	for i := range 100 {
 		s.set(0, "k", later+int64(i))
@@ -395,7 +395,7 @@ func TestRewriteDue(t *testing.T) {
 // raise the next threshold beyond three times the base.
 func TestLongIncrementsDelayNoRewrite(t *testing.T) {
 	settings := Settings{Policy: Always, RewritePercentage: 100}
-	s := openShop(t, onDisk(vfs.NewDisk(1)), settings)
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), settings)
 	fill := func(bytes int64) {
 		for s.log.Stats().CurrentBytes < bytes {
 			for i := range 1000 {
@@ -426,9 +426,9 @@ func TestLongIncrementsDelayNoRewrite(t *testing.T) {
 // TestRewriteIsToldFromItsBeginning: a caller that waits for the end of a rewrite must not see it as ended before it has its
 // files.
 func TestRewriteIsToldFromItsBeginning(t *testing.T) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: EverySecond})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: EverySecond})
 	asked := false
-	s.disk.FailWith(func(op vfs.Operation) error {
+	s.disk.FailWith(func(op vfstest.Operation) error {
 		if stats := s.log.Stats(); !stats.Rewriting {
 			t.Errorf("%v: not told", op)
 		}
@@ -450,7 +450,7 @@ func TestRewriteIsToldFromItsBeginning(t *testing.T) {
 // TestConcurrentUse has loops, the ticking goroutine, rewrites and INFO at the same time, for the race detector, and loads what comes of it.
 func TestConcurrentUse(t *testing.T) {
 	for _, policy := range []Policy{Always, EverySecond} {
-		s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: policy})
+		s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: policy})
 		const loops, changes = 4, 300
 		var mu sync.Mutex // of the keyspace
 		var wait, ticking sync.WaitGroup
@@ -509,8 +509,8 @@ func TestConcurrentUse(t *testing.T) {
 
 // TestSwap: effects before and after an exchange stay on their side, with and without a disk, and a rewrite across it is refused.
 func TestSwap(t *testing.T) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: EverySecond})
-	failed := failOn(s.disk, vfs.OpWrite, "incr")
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: EverySecond})
+	failed := failOn(s.disk, vfstest.OpWrite, "incr")
 	for i := range 5 {
 		s.set(0, "k", later+int64(i))
 		s.set(1, fmt.Sprint(i), later)
@@ -539,7 +539,7 @@ func TestSwap(t *testing.T) {
 
 // TestSwapDuringTheFirstRewrite blocks no change: the rewrite is repeated.
 func TestSwapDuringTheFirstRewrite(t *testing.T) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always})
 	must(t, s.log.Close())
 	s.follow(OpenLog(s.place, Settings{Policy: Always}, nil, s.now))
 	for range 3 {
@@ -565,7 +565,7 @@ func TestSwapDuringTheFirstRewrite(t *testing.T) {
 
 // TestClose: what was appended is on disk, and a log that is closed says so.
 func TestClose(t *testing.T) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: EverySecond})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: EverySecond})
 	s.set(0, "k", later)
 	for _, shard := range s.shards {
 		shard.Append()
@@ -587,7 +587,7 @@ func TestClose(t *testing.T) {
 // TestStartOver: until the keys that have replaced all others are in a base, the files have the old ones.
 func TestStartOver(t *testing.T) {
 	for _, policy := range []Policy{Always, EverySecond, No} {
-		s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: policy})
+		s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: policy})
 		s.set(0, "old", later)
 		s.wait(2 * second)
 		under, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now})

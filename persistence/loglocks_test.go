@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/invariants"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 func TestLocksAreAsserted(t *testing.T) {
@@ -33,7 +33,7 @@ func TestLocksAreAsserted(t *testing.T) {
 		"the manifest is used after Close":       func(l *Log) { _ = l.Close(); l.lockListing(); l.disk.unlistHistory() },
 	} {
 		t.Run(fault, func(t *testing.T) {
-			l := openShop(t, onDisk(vfs.NewDisk(1)), Settings{}).log
+			l := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{}).log
 			defer func() {
 				if got := recover(); strings.Contains(fmt.Sprint(got), fault) != invariants.Enabled {
 					t.Errorf("panic: %v, want one: %t", got, invariants.Enabled)

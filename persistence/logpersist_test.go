@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // A slot's source deletes its keys once Persist has returned at the target.
 func TestPersistOutlastsPowerCut(t *testing.T) {
 	for seed := range uint64(20) {
-		s := openShop(t, onDisk(vfs.NewDisk(seed)), Settings{Policy: Always})
+		s := openShop(t, onDisk(vfstest.NewDisk(seed)), Settings{Policy: Always})
 		for i := range 100 {
 			s.set(0, fmt.Sprint("key", i), later)
 		}

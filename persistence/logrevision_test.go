@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/revision"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // After a power cut, the files have exactly the changes of their revision, and no less than SavedRevision.
 func TestRevisionAfterPowerCut(t *testing.T) {
 	for seed := range 90 {
 		policy := Policy(seed % 3)
-		s := openShop(t, onDisk(vfs.NewDisk(uint64(seed))), Settings{Policy: policy})
+		s := openShop(t, onDisk(vfstest.NewDisk(uint64(seed))), Settings{Policy: policy})
 		current := revision.Parse("abc:7:0")
 		s.log.RecordRevisions(func() revision.Revision { return current })
 		s.log.WriteThroughWhen(func() bool { return true })
@@ -38,7 +38,7 @@ func TestRevisionAfterPowerCut(t *testing.T) {
 
 func TestRevisionWithoutChange(t *testing.T) {
 	for _, isFull := range []bool{false, true} {
-		s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: EverySecond})
+		s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: EverySecond})
 		s.log.RecordRevisions(func() revision.Revision { return revision.Parse("abc:7:9") })
 		if isFull {
 			s.disk.SetCapacity(0)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // accidents are what other programs do to the files of a log, in its folder. The next write notices those marked brief, and
@@ -212,8 +213,8 @@ func TestLostWhileWaitingForABase(t *testing.T) {
 
 // TestLookingTakesTroubleForNone: where the disk does not tell, the log goes on.
 func TestLookingTakesTroubleForNone(t *testing.T) {
-	for _, kind := range []vfs.Kind{vfs.OpOpen, vfs.OpList, vfs.OpRead} {
-		s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always})
+	for _, kind := range []vfstest.Kind{vfstest.OpOpen, vfstest.OpList, vfstest.OpRead} {
+		s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always})
 		failed := failOn(s.disk, kind, "")
 		s.wait(3 * second)
 		if err := s.log.Err(); err != nil || *failed < 2 {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 const plainManifest = "file a.1.base.rdb seq 1 type b\nfile a.1.incr.aof seq 1 type i\n"
@@ -127,7 +127,7 @@ func TestManifestRoundTrip(t *testing.T) {
 // TestMissingFileIsDamage: a log of which a file is missing must not pass for one that was never there.
 // TestLostManifest: the remaining files of a log are not overwritten, and are reported.
 func TestLostManifest(t *testing.T) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always})
 	s.set(0, "k", later)
 	must(t, s.pass())
 	must(t, s.log.Close())
@@ -153,7 +153,7 @@ func TestLostManifest(t *testing.T) {
 // TestNewLogOverOld: a log that is begun anew over one that was closed, as by CONFIG SET appendonly no and yes, leaves that one good
 // until its first base is there, and then removes it.
 func TestNewLogOverOld(t *testing.T) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always})
 	s.set(0, "old", later)
 	must(t, s.pass())
 	must(t, s.log.Close())
@@ -177,7 +177,7 @@ func TestNewLogOverOld(t *testing.T) {
 
 // TestTornBase: a new base takes its place, and the files of the old log go.
 func TestTornBase(t *testing.T) {
-	at := onDisk(vfs.NewDisk(1))
+	at := onDisk(vfstest.NewDisk(1))
 	base, incr := at.path("appendonly.aof.3.base.aof"), at.path("appendonly.aof.5.incr.aof")
 	putFile(t, at.FS, "appendonlydir", at.manifestPath(), "file appendonly.aof.3.base.aof seq 3 type b\nfile appendonly.aof.5.incr.aof seq 5 type i\n")
 	putFile(t, at.FS, "appendonlydir", base, respOf("SET a "+fmt.Sprint(later))+"*3\r\n$3\r\nSE")
@@ -195,7 +195,7 @@ func TestTornBase(t *testing.T) {
 }
 
 func TestMissingFileIsDamage(t *testing.T) {
-	disk := vfs.NewDisk(1)
+	disk := vfstest.NewDisk(1)
 	at := onDisk(disk)
 	putFile(t, disk, "appendonlydir", at.manifestPath(), plainManifest)
 	if _, err := LoadLog(at, loadOptions, newState()); !errors.Is(err, ErrDamage) || errors.Is(err, os.ErrNotExist) {

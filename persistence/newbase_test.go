@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // A rewrite lists its increment without syncing the folder. Whatever calls a change in that increment
@@ -28,7 +28,7 @@ func TestSyncedChangeInNewIncrement(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for seed := range uint64(20) {
-				s := openWriteThrough(t, vfs.NewDisk(seed), c.policy)
+				s := openWriteThrough(t, vfstest.NewDisk(seed), c.policy)
 				s.reply(1)
 				_, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now})
 				must(t, err)
@@ -43,12 +43,12 @@ func TestSyncedChangeInNewIncrement(t *testing.T) {
 
 func TestFolderIsSyncedOnceForAnIncrement(t *testing.T) {
 	for _, policy := range []Policy{Always, EverySecond} {
-		s := openWriteThrough(t, vfs.NewDisk(1), policy)
+		s := openWriteThrough(t, vfstest.NewDisk(1), policy)
 		_, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now})
 		must(t, err)
 		syncs := 0
-		s.disk.FailWith(func(op vfs.Operation) error {
-			if op.Kind == vfs.OpSyncDir {
+		s.disk.FailWith(func(op vfstest.Operation) error {
+			if op.Kind == vfstest.OpSyncDir {
 				syncs++
 			}
 			return nil
@@ -66,12 +66,12 @@ func TestFolderIsSyncedOnceForAnIncrement(t *testing.T) {
 // If the folder's sync fails, nothing in the new increment counts as safe, and a rewrite makes up for it.
 func TestFolderOfNewIncrementFails(t *testing.T) {
 	for seed := range uint64(20) {
-		s := openWriteThrough(t, vfs.NewDisk(seed), EverySecond)
+		s := openWriteThrough(t, vfstest.NewDisk(seed), EverySecond)
 		s.reply(1)
 		rewrite, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now})
 		must(t, err)
 		s.reply(2)
-		failOn(s.disk, vfs.OpSyncDir, "")
+		failOn(s.disk, vfstest.OpSyncDir, "")
 		s.wait(2 * second)
 		s.disk.FailWith(nil)
 		if s.log.Err() == nil || s.log.IsSynced(s.log.Position()) || rewrite.Finish(nil) == nil {
@@ -87,16 +87,16 @@ func TestFolderOfNewIncrementFails(t *testing.T) {
 
 // A rewrite that cannot begin leaves no file behind, since the disk may be full.
 func TestFailedStartOfRewriteLeavesNoFile(t *testing.T) {
-	for _, failure := range []vfs.Operation{
-		{Kind: vfs.OpCreate, Name: "manifest"}, {Kind: vfs.OpWrite, Name: "manifest"}, {Kind: vfs.OpSync, Name: "manifest"},
-		{Kind: vfs.OpWrite, Name: "1.incr.aof"},
+	for _, failure := range []vfstest.Operation{
+		{Kind: vfstest.OpCreate, Name: "manifest"}, {Kind: vfstest.OpWrite, Name: "manifest"}, {Kind: vfstest.OpSync, Name: "manifest"},
+		{Kind: vfstest.OpWrite, Name: "1.incr.aof"},
 	} {
-		s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: EverySecond})
+		s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: EverySecond})
 		before, err := s.disk.List(s.place.folder())
 		must(t, err)
 		s.set(0, "queued", later)
 		s.shard("queued").Append()
-		s.disk.FailWith(func(op vfs.Operation) error {
+		s.disk.FailWith(func(op vfstest.Operation) error {
 			if op.Kind == failure.Kind && strings.HasSuffix(op.Name, failure.Name) {
 				return syscall.ENOSPC
 			}

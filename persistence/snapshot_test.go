@@ -7,11 +7,11 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/eviction"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // saveSnapshot writes a snapshot of one entry.
-func saveSnapshot(disk *vfs.Disk, tat int64) error {
+func saveSnapshot(disk *vfstest.Disk, tat int64) error {
 	s, err := NewSnapshot(disk, "dump.rdb", RDBHeader{ClockNanos: now})
 	if err != nil {
 		return err
@@ -27,10 +27,10 @@ func saveSnapshot(disk *vfs.Disk, tat int64) error {
 // success only the new one.
 func TestSnapshotIsWhole(t *testing.T) {
 	for seed := range uint64(200) {
-		disk := vfs.NewDisk(seed)
+		disk := vfstest.NewDisk(seed)
 		must(t, saveSnapshot(disk, later))
 		left := int(seed % 10)
-		disk.FailWith(func(vfs.Operation) error {
+		disk.FailWith(func(vfstest.Operation) error {
 			if left--; left < 0 {
 				return syscall.EIO
 			}
@@ -53,7 +53,7 @@ func TestSnapshotIsWhole(t *testing.T) {
 }
 
 func TestDamagedSnapshotIsRefused(t *testing.T) {
-	disk := vfs.NewDisk(1)
+	disk := vfstest.NewDisk(1)
 	content := rdbFile(10, "\x00\x01k\x131999999999999999999")
 	content[len(content)-1] ^= 1
 	putFile(t, disk, ".", "dump.rdb", string(content))

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/eviction"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 const nowMs = now / 1e6
@@ -318,7 +318,7 @@ func TestStringsInRDB(t *testing.T) {
 // TestLogKeepsStrings makes seeded changes of every kind, and merges batches as a failing disk does.
 func TestLogKeepsStrings(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
-	s, want := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: Always}), newState()
+	s, want := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always}), newState()
 	for i := range 4000 {
 		db, key := random.IntN(3), fmt.Sprint(random.IntN(40))
 		switch choice := random.IntN(400); {

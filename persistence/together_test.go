@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // TestStepIsOneBlock: however full the block before it is, no block ends within a step, so a torn tail
 // has all of the step or none.
 func TestStepIsOneBlock(t *testing.T) {
-	s := openShop(t, onDisk(vfs.NewDisk(1)), Settings{Policy: EverySecond})
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: EverySecond})
 	shards := []*ShardLog{s.log.Shard(false), s.log.Shard(false), s.log.Shard(false)}
 	const steps, keysEach = 40, 50
 	for step := range steps {

@@ -10,6 +10,7 @@ import (
 	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 func openWriteThrough(t *testing.T, disk vfs.FS, policy Policy) *shop {
@@ -38,7 +39,7 @@ func (s *shop) survivesKill(offset int64) {
 
 func TestWriteThroughAcrossRewrites(t *testing.T) {
 	for _, policy := range []Policy{Always, EverySecond, No} {
-		s := openWriteThrough(t, vfs.NewDisk(1), policy)
+		s := openWriteThrough(t, vfstest.NewDisk(1), policy)
 		s.reply(10)
 		s.survivesKill(10)
 		rewrite, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now})
@@ -60,7 +61,7 @@ func TestWriteThroughAcrossRewrites(t *testing.T) {
 }
 
 func TestWriteThroughOnFullDisk(t *testing.T) {
-	s := openWriteThrough(t, vfs.NewDisk(1), EverySecond)
+	s := openWriteThrough(t, vfstest.NewDisk(1), EverySecond)
 	s.reply(1)
 	s.disk.SetCapacity(0)
 	s.reply(2)
@@ -77,7 +78,7 @@ func TestWriteThroughOnFullDisk(t *testing.T) {
 // Whatever a power cut leaves, the offset claims no change that is lost.
 func TestOffsetAfterPowerCut(t *testing.T) {
 	for seed := range uint64(testenv.Size(50, 2000)) {
-		s := openWriteThrough(t, vfs.NewDisk(seed), EverySecond)
+		s := openWriteThrough(t, vfstest.NewDisk(seed), EverySecond)
 		before := s.log.Stats().Syncs
 		for offset := range int64(29) {
 			s.reply(offset + 1)
@@ -125,7 +126,7 @@ func (f slowSyncFile) Sync() error {
 
 func TestWriteThroughDuringSync(t *testing.T) {
 	for _, result := range []error{nil, syscall.EIO} {
-		disk := &slowSyncFS{FS: vfs.NewDisk(1), began: make(chan struct{}), result: make(chan error)}
+		disk := &slowSyncFS{FS: vfstest.NewDisk(1), began: make(chan struct{}), result: make(chan error)}
 		s := openWriteThrough(t, disk, EverySecond)
 		s.reply(1)
 		before := s.log.Position()
@@ -183,7 +184,7 @@ func (f watchedFile) Sync() error {
 // Of a rewrite's syncs, replies wait only for the last one of the old increment. What is answered
 // during the others survives, and the log does not take its own changes for another program's.
 func TestRepliesDuringRewrite(t *testing.T) {
-	disk := &watchedFS{FS: vfs.NewDisk(1), syncs: func() {}}
+	disk := &watchedFS{FS: vfstest.NewDisk(1), syncs: func() {}}
 	s := openWriteThrough(t, disk, EverySecond)
 	offset, waits := int64(0), 0
 	disk.syncs = func() {
@@ -216,7 +217,7 @@ func TestRepliesDuringRewrite(t *testing.T) {
 // An increment that fails while the base is being listed still calls for another rewrite.
 func TestIncrementFailsAtTheEndOfRewrite(t *testing.T) {
 	for at := range 7 {
-		memory := vfs.NewDisk(1)
+		memory := vfstest.NewDisk(1)
 		disk := &watchedFS{FS: memory, syncs: func() {}}
 		s := openWriteThrough(t, disk, EverySecond)
 		rewrite, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now})
@@ -225,7 +226,7 @@ func TestIncrementFailsAtTheEndOfRewrite(t *testing.T) {
 		syncs := 0
 		disk.syncs = func() {
 			if syncs++; syncs == at+1 {
-				memory.FailWith(func(vfs.Operation) error { return syscall.EIO }) // it can't be cut back either
+				memory.FailWith(func(vfstest.Operation) error { return syscall.EIO }) // it can't be cut back either
 				s.reply(2)
 				memory.FailWith(nil)
 			}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 const (
@@ -25,13 +25,13 @@ const (
 type diskServer struct {
 	*Server
 	t         *testing.T
-	disk      *vfs.Disk
+	disk      *vfstest.Disk
 	configure func(*Config)
 	served    chan error
 }
 
 func startOnDisk(t *testing.T, seed uint64, policy string, savePoints bool) *diskServer {
-	d := &diskServer{t: t, disk: vfs.NewDisk(seed)}
+	d := &diskServer{t: t, disk: vfstest.NewDisk(seed)}
 	d.configure = policyFileWith(t, diskPolicies, withLog(policy, nil), func(c *Config) {
 		if c.Dir, c.Shards = ".", 2; savePoints {
 			c.Save = []config.SavePoint{{Seconds: 3600, Changes: 1}}
@@ -56,8 +56,8 @@ func (d *diskServer) start() {
 }
 
 // fail makes one kind of operation fail.
-func (d *diskServer) fail(kind vfs.Kind) {
-	d.disk.FailWith(func(op vfs.Operation) error {
+func (d *diskServer) fail(kind vfstest.Kind) {
+	d.disk.FailWith(func(op vfstest.Operation) error {
 		if op.Kind == kind {
 			return syscall.ENOSPC
 		}
@@ -90,7 +90,7 @@ func (d *diskServer) end() {
 
 // kill ends the server, and lets nothing more reach the disk.
 func (d *diskServer) kill() {
-	d.disk.FailWith(func(vfs.Operation) error { return syscall.EIO })
+	d.disk.FailWith(func(vfstest.Operation) error { return syscall.EIO })
 	d.end()
 }
 
@@ -116,7 +116,7 @@ func (d *diskServer) mayEnd(command string) bool {
 // TestChangesAreRefusedWhileAOFFails, however they come, while decisions and the replicas go on.
 func TestChangesAreRefusedWhileAOFFails(t *testing.T) {
 	parallel(t)
-	for _, kind := range []vfs.Kind{vfs.OpWrite, vfs.OpSync} {
+	for _, kind := range []vfstest.Kind{vfstest.OpWrite, vfstest.OpSync} {
 		d := startOnDisk(t, 1, "everysec", false)
 		c, queued := dial(t, d.Server), dial(t, d.Server)
 		expectReplies(t, c, "CL.ASSIGN a PLAN pro => OK")
@@ -172,7 +172,7 @@ func TestFirstFailingWriteGetsNoOK(t *testing.T) {
 			inFakeTime(t, func(t *testing.T) {
 				d := startOnDisk(t, 1, "no", false)
 				c := dial(t, d.Server)
-				d.fail(vfs.OpWrite)
+				d.fail(vfstest.OpWrite)
 				var all string
 				for _, each := range pipeline {
 					all += encode(strings.Fields(each[0])...)
@@ -206,7 +206,7 @@ func TestAOFIsTurnedOffAndOnWhileItFails(t *testing.T) {
 	parallel(t)
 	d := startOnDisk(t, 1, "everysec", false)
 	c := dial(t, d.Server)
-	d.fail(vfs.OpWrite)
+	d.fail(vfstest.OpWrite)
 	expectReplies(t, c, `
 		CL.ASSIGN a BLOCK => `+diskDoubt+`
 		CONFIG SET appendonly no => OK
@@ -227,10 +227,10 @@ func TestAOFIsTurnedOffAndOnWhileItFails(t *testing.T) {
 func TestShutdownWhileAOFFails(t *testing.T) {
 	parallel(t)
 	inFakeTime(t, func(t *testing.T) {
-		for _, kind := range []vfs.Kind{vfs.OpWrite, vfs.OpSync} {
+		for _, kind := range []vfstest.Kind{vfstest.OpWrite, vfstest.OpSync} {
 			for _, last := range []string{"SHUTDOWN", "SHUTDOWN NOSAVE", "SHUTDOWN FORCE"} {
 				d := startOnDisk(t, 1, "everysec", true)
-				d.disk.FailWith(func(op vfs.Operation) error {
+				d.disk.FailWith(func(op vfstest.Operation) error {
 					if op.Kind == kind && strings.Contains(op.Name, "appendonly") {
 						return syscall.ENOSPC
 					}
@@ -250,7 +250,7 @@ func TestShutdownWhileAOFFails(t *testing.T) {
 					continue
 				}
 				d.disk.FailWith(nil)
-				if !d.mayEnd(last) && kind == vfs.OpWrite {
+				if !d.mayEnd(last) && kind == vfstest.OpWrite {
 					t.Fatal("the server stays although the disk works")
 				}
 				eventually(t, "no rewrite is in the way", func() bool { return d.endsSoon() || d.mayEnd(last) })
@@ -271,7 +271,7 @@ func TestDiskFailsDuringShutdown(t *testing.T) {
 		t.Fatal("the server stays")
 	}
 	expectReplies(t, c, "CL.THROTTLE k 9 1 3600 => [0 10 9 *")
-	d.fail(vfs.OpWrite)
+	d.fail(vfstest.OpWrite)
 	c.send(encode("CL.THROTTLE", "k", "9", "1", "3600"))
 	c.closed()
 }
@@ -282,7 +282,7 @@ func TestReplicaWithFailingAOF(t *testing.T) {
 	master, d := startServer(t, policyFileWith(t, diskPolicies)), startOnDisk(t, 1, "always", false)
 	follows(t, d.Server, address(master))
 	d.await(false)
-	d.fail(vfs.OpWrite)
+	d.fail(vfstest.OpWrite)
 	c := dial(t, master)
 	expectReplies(t, c, "CL.ASSIGN a BLOCK => OK\nWAIT 1 0 => 1")
 	d.await(true)

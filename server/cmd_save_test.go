@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 const (
@@ -16,8 +17,8 @@ const (
 
 // startWithSlowFsync starts a server with an AOF, in fake time, and returns once its disk is quiet.
 func startWithSlowFsync(t *testing.T, disk vfs.FS, shards int) *Server {
-	s := newServerOn(t, vfs.Gated{FS: disk, Gate: func(kind vfs.Kind) error {
-		if kind == vfs.OpSync || kind == vfs.OpSyncDir {
+	s := newServerOn(t, vfstest.Gated{FS: disk, Gate: func(kind vfstest.Kind) error {
+		if kind == vfstest.OpSync || kind == vfstest.OpSyncDir {
 			time.Sleep(slowFsync)
 		}
 		return nil
@@ -31,7 +32,7 @@ func TestCallsDuringBGREWRITEAOF(t *testing.T) {
 	parallel(t)
 	for _, shards := range []int{1, 4} {
 		inFakeTime(t, func(t *testing.T) {
-			s := startWithSlowFsync(t, vfs.NewDisk(1), shards)
+			s := startWithSlowFsync(t, vfstest.NewDisk(1), shards)
 			admin, caller := dial(t, s), dial(t, s)
 			admin.send("BGREWRITEAOF\r\nBGREWRITEAOF\r\n")
 			var waited time.Duration
@@ -57,7 +58,7 @@ func TestCallsDuringBGREWRITEAOF(t *testing.T) {
 func TestBGREWRITEAOFInTransaction(t *testing.T) {
 	parallel(t)
 	inFakeTime(t, func(t *testing.T) {
-		s := startWithSlowFsync(t, vfs.NewDisk(1), 1)
+		s := startWithSlowFsync(t, vfstest.NewDisk(1), 1)
 		admin, caller := dial(t, s), dial(t, s)
 		dialogue{{"MULTI", "OK"}, {"INCR n", "QUEUED"}, {"BGREWRITEAOF", "QUEUED"}, {"INCR n", "QUEUED"}}.run(t, admin)
 		admin.send("EXEC\r\n")
@@ -79,7 +80,7 @@ func TestBGREWRITEAOFIsInterrupted(t *testing.T) {
 		for after := slowFsync / 2; after < 6*slowFsync; after += slowFsync {
 			t.Run(fmt.Sprint(name, " after ", after), func(t *testing.T) {
 				inFakeTime(t, func(t *testing.T) {
-					disk := vfs.NewDisk(1)
+					disk := vfstest.NewDisk(1)
 					s := startWithSlowFsync(t, disk, 1)
 					caller := dial(t, s)
 					dial(t, s).send("INCR n\r\nBGREWRITEAOF\r\n")

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // A diskTrial sends calls and changes to a server whose disk comes and goes, and remembers the replies.
@@ -52,9 +52,9 @@ func (r *diskTrial) live() {
 		case n < 80:
 			r.call()
 		case n < 85:
-			r.fail(vfs.OpWrite)
+			r.fail(vfstest.OpWrite)
 		case n < 90:
-			r.fail([]vfs.Kind{vfs.OpSync, vfs.OpSyncDir, vfs.OpRename}[r.random.IntN(3)])
+			r.fail([]vfstest.Kind{vfstest.OpSync, vfstest.OpSyncDir, vfstest.OpRename}[r.random.IntN(3)])
 		case n < 94:
 			r.ask("BGREWRITEAOF")
 		case n < 97:

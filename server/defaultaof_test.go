@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // TestWhichCallsAreSkipped: only the default AOF skips calls by itself, and appendfsync always never does.
@@ -48,7 +49,7 @@ func TestDefaultAOFOnFailingDisk(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for steps, hasFailed := 0, true; hasFailed; steps++ {
 				inFakeTime(t, func(t *testing.T) {
-					disk := vfs.NewDisk(1)
+					disk := vfstest.NewDisk(1)
 					start := func(configure func(*Config)) (*Server, *client) {
 						s := newServerOn(t, disk, configure)
 						serveLoaded(t, s)
@@ -60,8 +61,8 @@ func TestDefaultAOFOnFailingDisk(t *testing.T) {
 						stopServer(t, s)
 					}
 					var writes atomic.Int64
-					disk.FailWith(func(op vfs.Operation) error {
-						if isRead := op.Kind == vfs.OpOpen || op.Kind == vfs.OpRead || op.Kind == vfs.OpList; isRead || writes.Add(1) <= int64(steps) {
+					disk.FailWith(func(op vfstest.Operation) error {
+						if isRead := op.Kind == vfstest.OpOpen || op.Kind == vfstest.OpRead || op.Kind == vfstest.OpList; isRead || writes.Add(1) <= int64(steps) {
 							return nil
 						}
 						return syscall.EROFS

@@ -8,7 +8,7 @@ import (
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/lifecycle"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // withSavePoint makes a server that has only snapshots.
@@ -70,7 +70,7 @@ func TestShutdownWhileSnapshotIsRetried(t *testing.T) {
 	var slow, waits atomic.Bool
 	release := make(chan struct{})
 	defer close(release)
-	d.disk.FailWith(func(op vfs.Operation) error {
+	d.disk.FailWith(func(op vfstest.Operation) error {
 		if slow.Load() && strings.Contains(op.Name, "dump.rdb") {
 			waits.Store(true)
 			<-release
@@ -95,7 +95,7 @@ func TestReplicaThatCannotSave(t *testing.T) {
 		for _, d := range []*diskServer{first, second} {
 			follows(t, d.Server, address(master))
 			d.await(false)
-			d.fail(vfs.OpWrite)
+			d.fail(vfstest.OpWrite)
 		}
 		expectReplies(t, dial(t, master), "SET k v => OK\nWAIT 2 0 => 2")
 		first.await(true)

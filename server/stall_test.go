@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // writtenCall is a call that the AOF does not skip.
@@ -153,7 +153,7 @@ func TestStandaloneDiskHangs(t *testing.T) {
 	parallel(t)
 	inFakeTime(t, func(t *testing.T) {
 		var hangs atomic.Bool
-		s := newServerOn(t, vfs.Gated{FS: vfs.NewDisk(1), Gate: func(vfs.Kind) error {
+		s := newServerOn(t, vfstest.Gated{FS: vfstest.NewDisk(1), Gate: func(vfstest.Kind) error {
 			for hangs.Load() {
 				time.Sleep(50 * time.Millisecond)
 			}

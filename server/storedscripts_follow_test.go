@@ -12,6 +12,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // These tests follow masters that store no scripts. They play Redis 6.2 themselves, since few machines have it.
@@ -115,8 +116,8 @@ func TestScriptsOutliveMigration(t *testing.T) {
 func TestPromotionWithScriptsOnFullDisk(t *testing.T) {
 	parallel(t)
 	var isFull atomic.Bool
-	s := newServerOn(t, vfs.Gated{FS: vfs.OS{}, Gate: func(kind vfs.Kind) error {
-		if kind == vfs.OpWrite && isFull.Load() {
+	s := newServerOn(t, vfstest.Gated{FS: vfs.OS{}, Gate: func(kind vfstest.Kind) error {
+		if kind == vfstest.OpWrite && isFull.Load() {
 			return syscall.ENOSPC
 		}
 		return nil

@@ -17,6 +17,7 @@ import (
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/lifecycle"
 	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 	"github.com/cellserver/cellserver/server/internal/fakenet"
 )
 
@@ -40,7 +41,7 @@ type testNode struct {
 	cluster  *testCluster
 	name, ip string
 	config   Config
-	disk     *vfs.Disk
+	disk     *vfstest.Disk
 	trouble  atomic.Value // a diskTrouble
 	process  atomic.Pointer[testProcess]
 
@@ -74,7 +75,7 @@ func newTestCluster(t *testing.T, size int, configure func(*Config)) *testCluste
 	c := &testCluster{t: t, network: fakeNetworkOf(t)}
 	var list []string
 	for i := range size {
-		n := &testNode{cluster: c, name: string(rune('a' + i)), ip: fmt.Sprint("127.0.1.", i+1), disk: vfs.NewDisk(uint64(i))}
+		n := &testNode{cluster: c, name: string(rune('a' + i)), ip: fmt.Sprint("127.0.1.", i+1), disk: vfstest.NewDisk(uint64(i))}
 		n.trouble.Store(diskWorks)
 		c.network.SetName(n.name, n.ip)
 		c.nodes, list = append(c.nodes, n), append(list, n.name+":6379")
@@ -212,11 +213,11 @@ func (n *testNode) startWith(c *Config) {
 	n.cluster.note("%s starts", n)
 	p := &testProcess{host: n.cluster.network.NewHost(n.ip), exited: make(chan struct{}), inCluster: c.ClusterEnabled}
 	n.process.Store(p)
-	gate := func(kind vfs.Kind) error { return n.useDisk(p, kind) }
+	gate := func(kind vfstest.Kind) error { return n.useDisk(p, kind) }
 	m := machine{
 		memory: new(fakeContainer), clockError: n.clockError,
-		network: p.host, newPoller: newFakeTimePoller, disk: rewriteDisk{vfs.Gated{FS: n.disk, Gate: gate}, &n.cluster.slowRewrites},
-		delayRaft: func() { _ = gate(vfs.OpSync) }, // it has room in reserve, so it never fails
+		network: p.host, newPoller: newFakeTimePoller, disk: rewriteDisk{vfstest.Gated{FS: n.disk, Gate: gate}, &n.cluster.slowRewrites},
+		delayRaft: func() { _ = gate(vfstest.OpSync) }, // it has room in reserve, so it never fails
 	}
 	go func() {
 		defer close(p.exited)
@@ -240,15 +241,15 @@ func (n *testNode) startWith(c *Config) {
 	}()
 }
 
-func (n *testNode) useDisk(p *testProcess, kind vfs.Kind) error {
-	syncs := kind == vfs.OpSync || kind == vfs.OpSyncDir
+func (n *testNode) useDisk(p *testProcess, kind vfstest.Kind) error {
+	syncs := kind == vfstest.OpSync || kind == vfstest.OpSyncDir
 	for ; !p.killed.Load(); time.Sleep(50 * time.Millisecond) {
 		switch trouble := n.trouble.Load(); {
 		case trouble == diskHangs, trouble == diskSyncHangs && syncs:
 			continue
-		case trouble == diskFull && kind == vfs.OpWrite:
+		case trouble == diskFull && kind == vfstest.OpWrite:
 			return syscall.ENOSPC
-		case trouble == diskCrawls && kind == vfs.OpWrite:
+		case trouble == diskCrawls && kind == vfstest.OpWrite:
 			time.Sleep(300 * time.Millisecond)
 		case trouble == diskSlow && syncs:
 			time.Sleep(300 * time.Millisecond)

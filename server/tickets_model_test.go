@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // A modelRequest is what a client knows of one request. It sends each command until it has an answer.
@@ -50,7 +50,7 @@ type ticketModel struct {
 const steadyOrg = "acme"
 
 func (m *ticketModel) startServer() *diskServer {
-	d := &diskServer{t: m.t, disk: vfs.NewDisk(m.random.Uint64())}
+	d := &diskServer{t: m.t, disk: vfstest.NewDisk(m.random.Uint64())}
 	shards := 1 + m.random.IntN(4)
 	d.configure = policyFileWith(m.t, bookFile()+fmt.Sprintln(leakyPolicy, leakyPolicy, "unlimited/year"), withLog("everysec", nil), func(c *Config) {
 		c.Dir, c.Shards, c.AOFMinTTLSeconds, c.LogLevel = ".", shards, 120, "nothing"
@@ -222,7 +222,7 @@ func (m *ticketModel) auditPlaces() {
 // crash kills the master, perhaps in a command whose changes never reach the disk, and starts it again.
 func (m *ticketModel) crash() {
 	if m.seen["crash"]++; len(m.network) > 0 && m.random.IntN(2) == 0 {
-		m.master.fail(vfs.OpWrite)
+		m.master.fail(vfstest.OpWrite)
 		words, _ := m.words(m.network[0])
 		m.do(words...)
 	}

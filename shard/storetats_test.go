@@ -10,7 +10,7 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 	"github.com/cellserver/cellserver/persistence"
 )
 
@@ -21,7 +21,7 @@ func randomAOF(t *testing.T, seed uint64, nowNanos int64) persistence.Place {
 			t.Fatal(err)
 		}
 	}
-	place := persistence.Place{FS: vfs.NewDisk(seed), Dir: ".", DirName: "aof", FileName: "aof"}
+	place := persistence.Place{FS: vfstest.NewDisk(seed), Dir: ".", DirName: "aof", FileName: "aof"}
 	log, err := persistence.OpenLog(place, persistence.Settings{Policy: persistence.No}, nil, nowNanos)
 	check(err)
 	rewrite, err := log.Rewrite(persistence.RDBHeader{ClockNanos: nowNanos})

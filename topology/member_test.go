@@ -8,6 +8,7 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // options are those of a lone member whose IDs count up.
@@ -23,7 +24,7 @@ func options(disk vfs.FS, learned *int) Options {
 // TestAloneAcrossRestarts: what a member has said is in its file, and so is who it is; a reset forgets the one, and if hard also the other.
 func TestAloneAcrossRestarts(t *testing.T) {
 	t.Parallel()
-	disk, learned := vfs.NewDisk(1), 0
+	disk, learned := vfstest.NewDisk(1), 0
 	m, err := Open(options(disk, &learned))
 	if err != nil {
 		t.Fatal(err)
@@ -59,13 +60,13 @@ func TestAloneAcrossRestarts(t *testing.T) {
 // TestNoChangeWithoutFile: while the file can't be written, the map stays as it is.
 func TestNoChangeWithoutFile(t *testing.T) {
 	t.Parallel()
-	disk, learned := vfs.NewDisk(1), 0
+	disk, learned := vfstest.NewDisk(1), 0
 	m, err := Open(options(disk, &learned))
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, self := m.Map()
-	disk.FailWith(func(vfs.Operation) error { return errors.New("broken") })
+	disk.FailWith(func(vfstest.Operation) error { return errors.New("broken") })
 	err = m.Change(&cluster.Change{Action: cluster.AddSlots, By: self, Slots: []cluster.Range{{First: 0, Last: 9}}})
 	if known, _ := m.Map(); err == nil || !strings.HasPrefix(err.Error(), "ERR The map can't be saved") || known.Owner(0) != nil {
 		t.Errorf("%v; slot 0 belongs to %v", err, known.Owner(0))
@@ -74,7 +75,7 @@ func TestNoChangeWithoutFile(t *testing.T) {
 
 func TestForeignFile(t *testing.T) {
 	t.Parallel()
-	disk, learned := vfs.NewDisk(1), 0
+	disk, learned := vfstest.NewDisk(1), 0
 	if err := vfs.Replace(disk, "nodes.conf", []byte("vars currentEpoch 1 lastVoteEpoch 0\n")); err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,5 @@
-// Package vfs is the small part of a file system that persistence needs, in two versions: [OS], and [Disk], which is in memory
-// and can do to a program what real disks do.
+// Package vfs is the small part of a file system that persistence needs. [OS] is the real one, and package vfstest
+// simulates one that can crash.
 //
 // A program may rely only on the following. Written bytes are on disk once Sync of the file has succeeded; until then a crash
 // may leave all, none or any part of them, in any order, and zeros where the file grew before its bytes arrived. After a failed
@@ -8,6 +8,4 @@
 // operations, each as a whole. Rename replaces the file that had the new name.
 //
 // [Replacement], and [Replace] and its relatives on top of it, are the only way in which a file replaces another.
-//
-// A Disk does all of that at random, from a seed. Its operations can also be made to fail, and it can be full.
 package vfs

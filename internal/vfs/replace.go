@@ -104,7 +104,7 @@ func writing(content []byte) func(File) error {
 
 // ReplaceAs is Replace for a file with the given permissions, which several servers may share.
 func ReplaceAs(fsys FS, path string, content []byte, mode fs.FileMode) error {
-	return replace(NewSharedReplacement, fsys, path, func(file File) error {
+	return replace(newSharedReplacement, fsys, path, func(file File) error {
 		if _, err := file.Write(content); err != nil {
 			return err
 		}

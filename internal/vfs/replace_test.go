@@ -1,13 +1,17 @@
-package vfs
+package vfs_test
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // TestReplace makes a file, replaces it, and leaves it where it can't be replaced; nothing else is left in the folder.
@@ -18,7 +22,7 @@ func TestReplace(t *testing.T) {
 		content string
 		mode    fs.FileMode
 	}{{"first", 0o600}, {"second", 0o640}} {
-		if err := ReplaceAs(OS{}, path, []byte(step.content), step.mode); err != nil {
+		if err := vfs.ReplaceAs(vfs.OS{}, path, []byte(step.content), step.mode); err != nil {
 			t.Fatal(err)
 		}
 		info, err := os.Stat(path)
@@ -33,10 +37,10 @@ func TestReplace(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(busy, "full"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := ReplaceAs(OS{}, busy, nil, 0o600); err == nil {
+	if err := vfs.ReplaceAs(vfs.OS{}, busy, nil, 0o600); err == nil {
 		t.Error("a folder was replaced by a file")
 	}
-	if left, err := (OS{}).List(folder); err != nil || len(left) != 2 {
+	if left, err := (vfs.OS{}).List(folder); err != nil || len(left) != 2 {
 		t.Errorf("left in the folder: %v, %v", left, err)
 	}
 }
@@ -47,20 +51,20 @@ func TestReplacementIsWhole(t *testing.T) {
 	const path = "dir/file"
 	before, after := strings.Repeat("old", 100), strings.Repeat("newer", 100)
 	for seed := range uint64(300) {
-		d := NewDisk(seed)
-		for _, err := range []error{d.MakeDir("dir"), d.SyncDir("."), Replace(d, path, []byte(before))} {
+		d := vfstest.NewDisk(seed)
+		for _, err := range []error{d.MakeDir("dir"), d.SyncDir("."), vfs.Replace(d, path, []byte(before))} {
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
 		operations, failing := 0, int(seed%12)
-		d.FailWith(func(Operation) error {
+		d.FailWith(func(vfstest.Operation) error {
 			if operations++; operations == failing {
 				return errors.New("fails")
 			}
 			return nil
 		})
-		err := ReplaceAs(d, path, []byte(after), 0o600)
+		err := vfs.ReplaceAs(d, path, []byte(after), 0o600)
 		d.FailWith(nil)
 		if left, listErr := d.List("dir"); listErr != nil || len(left) != 1 {
 			t.Errorf("seed %d: left in the folder: %v, %v", seed, left, listErr)
@@ -72,7 +76,30 @@ func TestReplacementIsWhole(t *testing.T) {
 	}
 }
 
-func contentOf(t *testing.T, d *Disk, path string) string {
+func TestFailedSharedReplacementUnlocks(t *testing.T) {
+	for _, failing := range []vfstest.Kind{vfstest.OpCreate, vfstest.OpWrite, vfstest.OpSync, vfstest.OpRename} {
+		dir := t.TempDir()
+		fsys := vfstest.Gated{FS: vfs.OS{}, Gate: func(kind vfstest.Kind) error {
+			if kind == failing {
+				return io.ErrShortWrite
+			}
+			return nil
+		}}
+		if err := vfs.ReplaceAs(fsys, filepath.Join(dir, "file"), []byte("new"), 0o600); !errors.Is(err, io.ErrShortWrite) {
+			t.Errorf("%s: %v", failing, err)
+		}
+		lock, err := fsys.Lock(dir)
+		if err != nil {
+			t.Fatalf("%s: the folder is still locked: %v", failing, err)
+		}
+		_ = lock.Close()
+		if left, err := fsys.List(dir); err != nil || len(left) > 0 {
+			t.Errorf("%s: left in the folder: %q, %v", failing, left, err)
+		}
+	}
+}
+
+func contentOf(t *testing.T, d *vfstest.Disk, path string) string {
 	t.Helper()
 	file, err := d.Open(path)
 	if err != nil {

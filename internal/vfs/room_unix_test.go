@@ -1,15 +1,20 @@
 //go:build linux || darwin
 
-package vfs
+package vfs_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
+)
 
 func TestRoom(t *testing.T) {
 	dir := t.TempDir()
-	if room := Room(OS{}, dir); room < 1<<20 {
+	if room := vfs.Room(vfs.OS{}, dir); room < 1<<20 {
 		t.Errorf("a temporary folder has room for %d bytes", room)
 	}
-	if missing, unknown := Room(OS{}, dir+"/missing"), Room(NewDisk(1), "."); missing != 0 || unknown != 0 {
+	if missing, unknown := vfs.Room(vfs.OS{}, dir+"/missing"), vfs.Room(vfstest.NewDisk(1), "."); missing != 0 || unknown != 0 {
 		t.Errorf("a missing folder has %d bytes, and a disk that cannot tell %d", missing, unknown)
 	}
 }

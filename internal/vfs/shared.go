@@ -10,11 +10,11 @@ import (
 // privateInfix stands between the usual temporary name and the random part of a private one.
 const privateInfix = ".private-"
 
-// NewSharedReplacement is NewReplacement for a file that another process may replace at the same time.
+// newSharedReplacement is NewReplacement for a file that another process may replace at the same time.
 // The path then gets the whole content of whichever finishes last, as far as Lock reaches that process.
 //
 // Whoever has the folder's lock uses the usual temporary name, and others use private ones. Nobody waits.
-func NewSharedReplacement(fsys FS, path string) (*Replacement, error) {
+func newSharedReplacement(fsys FS, path string) (*Replacement, error) {
 	temp := tempPath(path)
 	lock, err := fsys.Lock(filepath.Dir(path))
 	if errors.Is(err, ErrLocked) {

@@ -5,6 +5,7 @@ package vfs
 import (
 	"errors"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -12,7 +13,7 @@ import (
 
 func beginShared(t *testing.T, fsys FS, path, content string) *Replacement {
 	t.Helper()
-	r, err := NewSharedReplacement(fsys, path)
+	r, err := newSharedReplacement(fsys, path)
 	must(t, err)
 	_, err = io.WriteString(r, content)
 	must(t, err)
@@ -21,8 +22,8 @@ func beginShared(t *testing.T, fsys FS, path, content string) *Replacement {
 
 func expectContent(t *testing.T, path, want string) {
 	t.Helper()
-	if got := content(t, OS{}, path); got != want {
-		t.Errorf("got %q, want %q", got, want)
+	if got, err := os.ReadFile(path); err != nil || string(got) != want {
+		t.Errorf("got %q, %v; want %q", got, err, want)
 	}
 }
 
@@ -63,22 +64,6 @@ func TestSharedReplacementRemovesLeftovers(t *testing.T) {
 	must(t, beginShared(t, OS{}, filepath.Join(dir, "file"), "new").Finish())
 	must(t, other.Finish())
 	expectUnlockedWith(t, dir, "file", "file.2")
-}
-
-func TestFailedSharedReplacementUnlocks(t *testing.T) {
-	for _, failing := range []Kind{OpCreate, OpWrite, OpSync, OpRename} {
-		dir := t.TempDir()
-		fsys := Gated{FS: OS{}, Gate: func(kind Kind) error {
-			if kind == failing {
-				return io.ErrShortWrite
-			}
-			return nil
-		}}
-		if err := ReplaceAs(fsys, filepath.Join(dir, "file"), []byte("new"), 0o600); !errors.Is(err, io.ErrShortWrite) {
-			t.Errorf("%s: %v", failing, err)
-		}
-		expectUnlockedWith(t, dir)
-	}
 }
 
 type withoutLocks struct{ OS }

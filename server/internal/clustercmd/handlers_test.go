@@ -11,7 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/command"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/network"
 	"github.com/cellserver/cellserver/server/internal/unittest"
@@ -37,7 +37,7 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T) *fixture {
-	disk, id := vfs.NewDisk(1), self
+	disk, id := vfstest.NewDisk(1), self
 	member, err := topology.Open(topology.Options{
 		Disk: disk, Path: "nodes.conf", Self: cluster.Node{Host: "127.0.0.1", Port: 7000, TLSPort: 8000},
 		NewID: func() string {

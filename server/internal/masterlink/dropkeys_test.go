@@ -7,7 +7,7 @@ import (
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/revision"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/shard"
 )
@@ -90,7 +90,7 @@ func (s writingSink) Flush(int) { s.aof.Flush() }
 // TestAOFKeepsTheOldKeys: until the rewrite, a start finds the old keys, whenever the AOF is written.
 func TestAOFKeepsTheOldKeys(t *testing.T) {
 	f := newFixture(t)
-	place := persistence.Place{FS: vfs.NewDisk(1), Dir: ".", DirName: "appendonlydir", FileName: "appendonly.aof"}
+	place := persistence.Place{FS: vfstest.NewDisk(1), Dir: ".", DirName: "appendonlydir", FileName: "appendonly.aof"}
 	aof, err := persistence.OpenLog(place, persistence.Settings{Policy: persistence.Always}, nil, f.Clock.Now())
 	if err != nil {
 		t.Fatal(err)

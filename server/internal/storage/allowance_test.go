@@ -11,6 +11,7 @@ import (
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/shard"
 )
@@ -24,7 +25,7 @@ func (d *roomyDisk) Room(string) int64 { return d.room.Load() }
 
 // startRoomy starts a store with the AOF, on a disk that reports a terabyte of room.
 func startRoomy(t *testing.T, lines ...string) (*fixture, *roomyDisk) {
-	f := newFixture(t, vfs.NewDisk(1), append(lines, "appendonly yes", "appendfsync no")...)
+	f := newFixture(t, vfstest.NewDisk(1), append(lines, "appendonly yes", "appendfsync no")...)
 	disk := &roomyDisk{FS: f.disk}
 	disk.room.Store(1 << 40)
 	f.Disk = disk

@@ -6,13 +6,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 )
 
 func TestNewAOFBeginsWithTheSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, vfs.NewDisk(1))
+		f := start(t, vfstest.NewDisk(1))
 		f.set(0, "a")
 		f.must(f.Snapshots.AtOnce())
 
@@ -30,7 +30,7 @@ func TestAOFOnAndOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		on, off := unittest.Config(t, "appendonly yes"), unittest.Config(t, "appendonly no")
 		on.Dir = "."
-		f := newFixture(t, vfs.NewDisk(1))
+		f := newFixture(t, vfstest.NewDisk(1))
 		refused := func(want string) {
 			t.Helper()
 			if err := f.ApplyAppendOnly(on); err == nil || err.Error() != want || f.AOF() != nil {
@@ -72,7 +72,7 @@ func TestAOFOnAndOff(t *testing.T) {
 
 func TestCloseLogWritesAMissingBase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, vfs.NewDisk(1))
+		f := start(t, vfstest.NewDisk(1))
 		f.set(0, "a")
 		f.Config().AppendOnly = true
 		f.must(f.ApplyAppendOnly(f.Config()))
@@ -84,7 +84,7 @@ func TestCloseLogWritesAMissingBase(t *testing.T) {
 func TestAOFWriteError(t *testing.T) {
 	for policy, refuses := range map[string]bool{"always": true, "everysec": false} {
 		synctest.Test(t, func(t *testing.T) {
-			f := start(t, vfs.NewDisk(1), "appendonly yes", "appendfsync "+policy)
+			f := start(t, vfstest.NewDisk(1), "appendonly yes", "appendfsync "+policy)
 			f.disk.SetCapacity(0)
 			f.set(0, "a")
 			f.Shards.HandOverRest()

@@ -8,13 +8,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 	"github.com/cellserver/cellserver/persistence"
 )
 
 func TestLoadSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, vfs.NewDisk(1))
+		f := start(t, vfstest.NewDisk(1))
 		f.set(0, "expires")
 		time.Sleep(30 * time.Minute)
 		f.set(0, "a")
@@ -35,7 +35,7 @@ func TestLoadSnapshot(t *testing.T) {
 func TestLoadDataFromAheadOfTheClock(t *testing.T) {
 	for accept, ahead := range map[string]time.Duration{"no": 24 * time.Hour, "yes": 0} {
 		synctest.Test(t, func(t *testing.T) {
-			f := start(t, vfs.NewDisk(1))
+			f := start(t, vfstest.NewDisk(1))
 			f.Clock.NotBefore(time.Now().Add(24 * time.Hour).UnixNano())
 			f.set(0, "a")
 			f.must(f.Snapshots.AtOnce())
@@ -54,7 +54,7 @@ func TestAbandonedLoad(t *testing.T) {
 	errClosing := errors.New("shutting down")
 	for _, line := range []string{"appendonly no", "appendonly yes"} {
 		synctest.Test(t, func(t *testing.T) {
-			f := start(t, vfs.NewDisk(1), line)
+			f := start(t, vfstest.NewDisk(1), line)
 			f.set(0, "a")
 			f.must(f.Snapshots.AtOnce())
 			f.must(f.CloseLog())
@@ -91,7 +91,7 @@ func TestStreamPlaceAfterLoad(t *testing.T) {
 		{"replica in a cluster", cluster, true, saved, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			f := start(t, vfs.NewDisk(1), "appendonly yes")
+			f := start(t, vfstest.NewDisk(1), "appendonly yes")
 			f.place = saved
 			f.must(f.Snapshots.AtOnce())
 			f.Stream.SetRelayed(true)

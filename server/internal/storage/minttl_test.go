@@ -13,7 +13,7 @@ import (
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/calendar"
 	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 	"github.com/cellserver/cellserver/shard"
 )
 
@@ -21,7 +21,7 @@ import (
 func TestSkippedCallsDelayAShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const keys = 40_000
-		f := start(t, vfs.NewDisk(1), "appendonly yes")
+		f := start(t, vfstest.NewDisk(1), "appendonly yes")
 		f.Shards.SetMinTTL(5 * time.Second)
 		for i := range keys {
 			key := f.Shards.Key(0, fmt.Append(nil, "key:", i))
@@ -105,7 +105,7 @@ func TestMinTTLCrashes(t *testing.T) {
 func runCrashModel(t *testing.T, seed uint64) *crashModel {
 	time.Sleep(time.Until(time.Date(2025, 1, 31, 23, 59, 50, 0, time.UTC))) // a month is about to end
 	m := &crashModel{random: rand.New(rand.NewPCG(seed, 0)), limits: modelLimits(t)}
-	m.fixture = start(t, vfs.NewDisk(seed), "appendonly yes", "appendfsync "+[]string{"always", "everysec"}[seed%2])
+	m.fixture = start(t, vfstest.NewDisk(seed), "appendonly yes", "appendfsync "+[]string{"always", "everysec"}[seed%2])
 	for i := range 3 * len(modelNames) {
 		name := modelNames[i%len(modelNames)]
 		m.keys = append(m.keys, &modelKey{Key: m.Shards.Key(i%2, fmt.Append(nil, name, i)), name: name, limit: m.anyLimit(name)})

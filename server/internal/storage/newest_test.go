@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/shard"
 )
 
 // play runs a store on the disk. The first word is the value of appendonly, and the others are
 // actions. Only "save" takes a snapshot, so a run without it ends as by kill -9.
-func play(t *testing.T, disk *vfs.Disk, run string, lines ...string) *fixture {
+func play(t *testing.T, disk *vfstest.Disk, run string, lines ...string) *fixture {
 	t.Helper()
 	words := strings.Fields(run)
 	if words[0] == "unset" {
@@ -115,7 +116,7 @@ func TestStartChoosesItsFile(t *testing.T) {
 	} {
 		t.Run(row.runs, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				disk := vfs.NewDisk(1)
+				disk := vfstest.NewDisk(1)
 				var f *fixture
 				for run := range strings.SplitSeq(row.runs, ",") {
 					f = play(t, disk, run)
@@ -133,7 +134,7 @@ func TestStartChoosesItsFile(t *testing.T) {
 
 func TestUnloadedFilesSurvive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewDisk(1)
+		disk := vfstest.NewDisk(1)
 		for _, run := range []string{"yes a", "no b on", "no c on", "no d save", "yes save"} {
 			play(t, disk, run).wantLogged("no manifest lists", 0)
 		}
@@ -146,7 +147,7 @@ func TestUnloadedFilesSurvive(t *testing.T) {
 
 func TestUnreadableFileIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewDisk(1)
+		disk := vfstest.NewDisk(1)
 		f := play(t, disk, "yes a")
 		f.must(vfs.Replace(disk, "dump.rdb", []byte("rubbish")))
 		play(t, disk, "yes save").wantLogged("kept as dump.rdb.unloaded", 1)
@@ -162,10 +163,10 @@ func TestUnreadableFileIsReported(t *testing.T) {
 // An AOF that could not be opened keeps its files through a recovery that is interrupted.
 func TestFailingAOFOverwritesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewDisk(1)
+		disk := vfstest.NewDisk(1)
 		play(t, disk, "unset a")
-		disk.FailWith(func(op vfs.Operation) error {
-			if op.Kind == vfs.OpSyncDir {
+		disk.FailWith(func(op vfstest.Operation) error {
+			if op.Kind == vfstest.OpSyncDir {
 				return errDisk
 			}
 			return nil
@@ -185,7 +186,7 @@ func TestFailingAOFOverwritesNothing(t *testing.T) {
 // A start reads only the end of an increment to find its time.
 func TestLongAOFIsNewerThanSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		disk := vfs.NewDisk(1)
+		disk := vfstest.NewDisk(1)
 		play(t, disk, "yes a save-unmarked")
 		f := start(t, disk, "appendonly yes")
 		for i := range 3000 {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/shard"
 )
@@ -67,7 +67,7 @@ func TestPacer(t *testing.T) {
 func TestRewriteKeepsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const keys, callsPerTurn = 60_000, 2000
-		f := start(t, vfs.NewDisk(1), "appendonly yes", "appendfsync no")
+		f := start(t, vfstest.NewDisk(1), "appendonly yes", "appendfsync no")
 		sink, aof := &shard.Sink{Set: f.Shards}, f.AOF()
 		call := func(keys int) {
 			for i := range keys {

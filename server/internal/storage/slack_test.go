@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 )
 
 // takeFromAll takes tokens from each of 1,000 windows of 10,000, and returns what the last has left. No
@@ -33,7 +33,7 @@ func TestShutdownWritesTheSlack(t *testing.T) {
 			f.disk.SetCapacity(-1)
 		},
 		"after a failed rewrite, which leaves the AOF working": func(f *fixture) {
-			f.disk.FailWith(func(op vfs.Operation) error {
+			f.disk.FailWith(func(op vfstest.Operation) error {
 				if strings.Contains(fmt.Sprint(op), "temp-") {
 					return errDisk
 				}
@@ -51,7 +51,7 @@ func TestShutdownWritesTheSlack(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := start(t, vfs.NewDisk(1), "appendonly yes", "appendfsync always") // so that the crash below loses only what was skipped
+				f := start(t, vfstest.NewDisk(1), "appendonly yes", "appendfsync always") // so that the crash below loses only what was skipped
 				f.Shards.SetSlack(0.1)
 				f.takeFromAll(10)
 				want := f.takeFromAll(3)

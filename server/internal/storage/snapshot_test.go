@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 	"github.com/cellserver/cellserver/shard"
@@ -32,7 +32,7 @@ func (f *fixture) wantSavedAfter(wait time.Duration) {
 
 func TestSavePointsAndRetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, vfs.NewDisk(1), "save 10 1 2 2")
+		f := start(t, vfstest.NewDisk(1), "save 10 1 2 2")
 		go f.Snapshots.ByPoints()
 		f.set(0, "a")
 		f.wantSavedAfter(10 * time.Second)
@@ -56,7 +56,7 @@ func TestSavePointsAndRetry(t *testing.T) {
 // TestFailedBGSAVEIsRetried: writes are refused meanwhile, so no save point would be reached.
 func TestFailedBGSAVEIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, vfs.NewDisk(1), "save 3600 1")
+		f := start(t, vfstest.NewDisk(1), "save 3600 1")
 		go f.Snapshots.ByPoints()
 		f.breakDisk()
 		f.must(f.Snapshots.Background(0))
@@ -68,7 +68,7 @@ func TestFailedBGSAVEIsRetried(t *testing.T) {
 
 func TestBackgroundSnapshotStatus(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, vfs.NewDisk(1))
+		f := start(t, vfstest.NewDisk(1))
 		started := time.Now()
 		time.Sleep(time.Second)
 		began := time.Now()
@@ -91,7 +91,7 @@ func TestBackgroundSnapshotStatus(t *testing.T) {
 
 func TestSnapshotStartsOverAfterSwapDB(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, vfs.NewDisk(1))
+		f := start(t, vfstest.NewDisk(1))
 		f.set(0, "a")
 		pieces := 0
 		f.BetweenPasses = func(i int, encode func()) error {
@@ -108,7 +108,7 @@ func TestSnapshotStartsOverAfterSwapDB(t *testing.T) {
 
 func TestInterruptedSnapshotLeavesTheOldFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, vfs.NewDisk(1))
+		f := start(t, vfstest.NewDisk(1))
 		f.set(0, "old")
 		f.must(f.Snapshots.AtOnce())
 		f.set(0, "new")
@@ -132,7 +132,7 @@ func TestInterruptedSnapshotLeavesTheOldFile(t *testing.T) {
 
 func TestFailedBackgroundSnapshotRefusesChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, vfs.NewDisk(1), "save 10 1")
+		f := start(t, vfstest.NewDisk(1), "save 10 1")
 		want := func(when string, want error, lines ...string) {
 			t.Helper()
 			if got := f.DiskTrouble(unittest.Config(t, lines...)); got != want {
@@ -183,7 +183,7 @@ func TestAtEnd(t *testing.T) {
 		}, 2},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			f := start(t, vfs.NewDisk(1), row.config)
+			f := start(t, vfstest.NewDisk(1), row.config)
 			row.before(f)
 			err := f.Snapshots.AtEnd()
 			if got := f.Snapshots.Status().Count; err != nil || got != row.snapshots {
@@ -197,7 +197,7 @@ func TestAtEnd(t *testing.T) {
 func TestSnapshotDuringIncrements(t *testing.T) {
 	for command, resumes := range map[string]bool{"SET k 1": true, "INCRBY k 1": false} {
 		synctest.Test(t, func(t *testing.T) {
-			f := start(t, vfs.NewDisk(1))
+			f := start(t, vfstest.NewDisk(1))
 			f.place = persistence.StreamPlace{ID: strings.Repeat("1", 40), Offset: 100}
 			master := persistence.NewApplier(1, &shard.Sink{Set: f.Shards}, func(persistence.Event) error { return nil })
 			master.Shadow = f.Stream.Shadow()
@@ -216,7 +216,7 @@ func TestSnapshotDuringIncrements(t *testing.T) {
 
 func TestUnwritableFolderFailsFromTheStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := start(t, vfs.NewDisk(1), "save 3600 1")
+		f := start(t, vfstest.NewDisk(1), "save 3600 1")
 		c := f.Config()
 		f.breakDisk()
 		f.Snapshots.TryOut(c)

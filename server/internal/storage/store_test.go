@@ -10,7 +10,7 @@ import (
 
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/revision"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/script"
@@ -26,13 +26,13 @@ var errDisk = errors.New("the disk is broken")
 type fixture struct {
 	*Store
 	t       *testing.T
-	disk    *vfs.Disk
+	disk    *vfstest.Disk
 	logged  func() string
 	place   persistence.StreamPlace // what SnapshotPlace returns
 	watched []int64                 // what WatchRollback has got
 }
 
-func newFixture(t *testing.T, disk *vfs.Disk, lines ...string) *fixture {
+func newFixture(t *testing.T, disk *vfstest.Disk, lines ...string) *fixture {
 	// A bubble begins in 2000, and files take no number that small for a TAT.
 	time.Sleep(time.Until(time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC)))
 	c := unittest.Config(t, append([]string{`save ""`}, lines...)...)
@@ -71,7 +71,7 @@ func newFixture(t *testing.T, disk *vfs.Disk, lines ...string) *fixture {
 }
 
 // start returns a fixture that has loaded what is on the disk.
-func start(t *testing.T, disk *vfs.Disk, lines ...string) *fixture {
+func start(t *testing.T, disk *vfstest.Disk, lines ...string) *fixture {
 	t.Helper()
 	f := newFixture(t, disk, lines...)
 	f.load()
@@ -135,7 +135,7 @@ func (f *fixture) wantLogged(text string, times int) {
 }
 
 // breakDisk makes every operation fail, until FailWith(nil).
-func (f *fixture) breakDisk() { f.disk.FailWith(func(vfs.Operation) error { return errDisk }) }
+func (f *fixture) breakDisk() { f.disk.FailWith(func(vfstest.Operation) error { return errDisk }) }
 
 // stall makes the next piece of a snapshot or AOF rewrite wait that long for its shard.
 func (f *fixture) stall(wait time.Duration) {

@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 )
 
 // ErrCrashed is the error of files that were open when their Disk crashed.
-var ErrCrashed = errors.New("vfs: the disk has crashed since the file was opened")
+var ErrCrashed = errors.New("vfstest: the disk has crashed since the file was opened")
 
 // Operation is something that a Disk is about to do.
 type Operation struct {

@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"bytes"
@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/vfs"
 )
 
 func must(t testing.TB, err error) {
@@ -22,7 +24,7 @@ func must(t testing.TB, err error) {
 }
 
 // create makes a file with this content and closes it, not synced.
-func create(t testing.TB, f FS, name, content string) {
+func create(t testing.TB, f vfs.FS, name, content string) {
 	t.Helper()
 	file, err := f.Create(name)
 	must(t, err)
@@ -32,7 +34,7 @@ func create(t testing.TB, f FS, name, content string) {
 }
 
 // content reads a file; "absent" if there is none.
-func content(t testing.TB, f FS, name string) string {
+func content(t testing.TB, f vfs.FS, name string) string {
 	t.Helper()
 	file, err := f.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -47,7 +49,7 @@ func content(t testing.TB, f FS, name string) string {
 
 // TestBothAlike does to both file systems what persistence does.
 func TestBothAlike(t *testing.T) {
-	for name, f := range map[string]FS{"OS": OS{}, "Disk": NewDisk(1)} {
+	for name, f := range map[string]vfs.FS{"OS": vfs.OS{}, "Disk": NewDisk(1)} {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir()
 			if d, ok := f.(*Disk); ok {
@@ -142,10 +144,9 @@ func TestBothAlike(t *testing.T) {
 	}
 }
 
-// TestLock: a folder has one holder, until the holder lets go.
 // TestNames: an open file is told from whatever has its name now.
 func TestNames(t *testing.T) {
-	for name, f := range map[string]FS{"OS": OS{}, "Disk": NewDisk(1)} {
+	for name, f := range map[string]vfs.FS{"OS": vfs.OS{}, "Disk": NewDisk(1)} {
 		t.Run(name, func(t *testing.T) {
 			root := t.TempDir()
 			if d, ok := f.(*Disk); ok {
@@ -180,25 +181,6 @@ func TestNames(t *testing.T) {
 			must(t, f.Remove(moved))
 			want("removed", false, false, false)
 		})
-	}
-}
-
-func TestLock(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("Windows has no lock on folders")
-	}
-	dir := t.TempDir()
-	first, err := OS{}.Lock(dir)
-	must(t, err)
-	if _, err := (OS{}).Lock(dir); !errors.Is(err, ErrLocked) || !strings.Contains(err.Error(), dir) {
-		t.Error("a second holder:", err)
-	}
-	must(t, first.Close())
-	again, err := OS{}.Lock(dir)
-	must(t, err)
-	must(t, again.Close())
-	if _, err := (OS{}).Lock(filepath.Join(dir, "absent")); !errors.Is(err, fs.ErrNotExist) {
-		t.Error(err)
 	}
 }
 

@@ -1,9 +1,11 @@
-package vfs
+package vfstest
+
+import "github.com/cellserver/cellserver/internal/vfs"
 
 // Gated is a file system whose changes must first pass a gate, which may wait or fail. Tests use it for
 // a disk that is slow or hangs. Reading goes on, as on a frozen file system.
 type Gated struct {
-	FS
+	vfs.FS
 	Gate func(Kind) error
 }
 
@@ -14,7 +16,7 @@ func (g Gated) pass(kind Kind, change func() error) error {
 	return change()
 }
 
-func (g Gated) open(kind Kind, open func(string) (File, error), name string) (File, error) {
+func (g Gated) open(kind Kind, open func(string) (vfs.File, error), name string) (vfs.File, error) {
 	if err := g.Gate(kind); err != nil {
 		return nil, err
 	}
@@ -26,10 +28,10 @@ func (g Gated) open(kind Kind, open func(string) (File, error), name string) (Fi
 }
 
 // Create opens a file for writing, and creates or empties it.
-func (g Gated) Create(name string) (File, error) { return g.open(OpCreate, g.FS.Create, name) }
+func (g Gated) Create(name string) (vfs.File, error) { return g.open(OpCreate, g.FS.Create, name) }
 
 // Append opens an existing file for writing at its end.
-func (g Gated) Append(name string) (File, error) { return g.open(OpOpen, g.FS.Append, name) }
+func (g Gated) Append(name string) (vfs.File, error) { return g.open(OpOpen, g.FS.Append, name) }
 
 // Rename gives a file another name.
 func (g Gated) Rename(oldName, newName string) error {
@@ -57,7 +59,7 @@ func (g Gated) SyncDir(dir string) error {
 }
 
 // Names reports whether the name refers to a file that g has opened.
-func (g Gated) Names(name string, file File) (bool, error) {
+func (g Gated) Names(name string, file vfs.File) (bool, error) {
 	if gated, is := file.(gatedFile); is {
 		file = gated.File
 	}
@@ -65,7 +67,7 @@ func (g Gated) Names(name string, file File) (bool, error) {
 }
 
 type gatedFile struct {
-	File
+	vfs.File
 	of Gated
 }
 

@@ -1,4 +1,4 @@
-package vfs
+package vfstest
 
 import (
 	"io"
@@ -6,10 +6,12 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+
+	"github.com/cellserver/cellserver/internal/vfs"
 )
 
 // Create opens a file for writing, and creates or empties it.
-func (d *Disk) Create(name string) (File, error) {
+func (d *Disk) Create(name string) (vfs.File, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	name = filepath.Clean(name)
@@ -29,12 +31,12 @@ func (d *Disk) Create(name string) (File, error) {
 }
 
 // Append opens an existing file for writing at its end.
-func (d *Disk) Append(name string) (File, error) { return d.open(name, true) }
+func (d *Disk) Append(name string) (vfs.File, error) { return d.open(name, true) }
 
 // Open opens a file for reading.
-func (d *Disk) Open(name string) (File, error) { return d.open(name, false) }
+func (d *Disk) Open(name string) (vfs.File, error) { return d.open(name, false) }
 
-func (d *Disk) open(name string, writable bool) (File, error) {
+func (d *Disk) open(name string, writable bool) (vfs.File, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	name = filepath.Clean(name)
@@ -61,7 +63,7 @@ func (d *Disk) Rename(oldName, newName string) error {
 		return err
 	}
 	if filepath.Dir(oldName) != filepath.Dir(newName) {
-		panic("vfs: Rename from one folder to another")
+		panic("vfstest: Rename from one folder to another")
 	}
 	d.change(change{dir: filepath.Dir(oldName), taken: oldName, given: newName, node: n})
 	return nil
@@ -80,7 +82,7 @@ func (d *Disk) Link(name, second string) error {
 	case err != nil:
 		return err
 	case filepath.Dir(name) != filepath.Dir(second):
-		panic("vfs: Link from one folder to another")
+		panic("vfstest: Link from one folder to another")
 	case d.names[second] != nil:
 		return &fs.PathError{Op: string(OpLink), Path: second, Err: fs.ErrExist}
 	}
@@ -104,7 +106,7 @@ func (d *Disk) Remove(name string) error {
 }
 
 // Names reports whether the name refers to a file that the disk has opened.
-func (d *Disk) Names(name string, file File) (bool, error) {
+func (d *Disk) Names(name string, file vfs.File) (bool, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.names[filepath.Clean(name)] == file.(*diskFile).node, nil
