@@ -23,8 +23,8 @@ func sealPath(c *config.Config) string { return c.Path(c.ClusterConfigFile) + ".
 // SaveSeal keeps a seal, if that is not empty and the files have all keys. It must follow a CloseLog and
 // an AtEnd that have both succeeded.
 func (s *Store) SaveSeal(seal string) error {
-	c, aof := s.Config(), s.aof.Load()
-	isSaved := aof != nil && !aof.Stats().WaitingForBase || aof == nil && s.Snapshots.upToDate()
+	c := s.Config()
+	isSaved := s.HasCompleteAOF() || (s.aof.Load() == nil && s.Snapshots.upToDate())
 	if seal == "" || !isSaved || s.abandoned.Load() {
 		_ = s.Disk.Remove(sealPath(c)) // an old one is void or still true
 		return nil
