@@ -92,7 +92,8 @@ func TestErrorsNameTheCause(t *testing.T) {
 	} {
 		_, _, inFile := loadText(t, line)
 		words := strings.Split(line, " ")
-		for _, err := range []error{inFile, newStore().Define(words[1], words[2:])} {
+		_, inConfig := newStore().Define([]Definition{{words[1], words[2:]}})
+		for _, err := range []error{inFile, inConfig} {
 			if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 				t.Errorf("%q: %v", line, err)
 			}

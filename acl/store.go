@@ -124,22 +124,16 @@ func (s *Store) SetUser(name string, words []string) error {
 	return nil
 }
 
-// Define makes the user of a line "user <name> <rule>..." of redis.conf, where each can be defined once. Its errors are
-// SetUser's, without what may be a password, and those of a second definition and of a name that is not what it seems.
-func (s *Store) Define(name string, words []string) error {
-	_, err := s.DefineAll([]Definition{{name, words}})
-	return err
-}
-
 // A Definition is a user's name, and the words that follow it in a line of redis.conf.
 type Definition struct {
 	Name  string
 	Words []string
 }
 
-// DefineAll is Define for many users, which copies the map of users only once. It stops at the first error, and
-// returns how many users it has defined.
-func (s *Store) DefineAll(definitions []Definition) (defined int, err error) {
+// Define makes the users of the lines "user <name> <rule>..." of redis.conf, where each can be defined once. It stops at the
+// first error, and returns how many users it has defined. Its errors are SetUser's, without what may be a password, and
+// those of a second definition and of a name that is not what it seems.
+func (s *Store) Define(definitions []Definition) (defined int, err error) {
 	s.changing.Lock()
 	defer s.endChange()
 	users := maps.Clone(*s.users.Load())

@@ -106,7 +106,7 @@ func TestDefine(t *testing.T) {
 		{"a b", "on", ErrUserName.Error()},
 	} {
 		fault := ""
-		if err := s.Define(row.name, strings.Fields(row.rules)); err != nil {
+		if _, err := s.Define([]Definition{{row.name, strings.Fields(row.rules)}}); err != nil {
 			fault = err.Error()
 		}
 		if fault != row.fault {

@@ -135,7 +135,7 @@ func TestServedNeedsNoQuestion(t *testing.T) {
 		Change{Action: Import, By: idA, Node: idB, Slots: []Range{{6000, 6000}}})
 	for _, hasLease := range []bool{true, false} {
 		for _, self := range []string{idA, idB, idD, "forgotten"} {
-			view, served := NewView(topology, self, Rules{NeedsAllSlots: true}), 0
+			view := NewView(topology, self, Rules{NeedsAllSlots: true})
 			if !hasLease {
 				view = view.WithoutLease()
 			}
@@ -144,12 +144,6 @@ func TestServedNeedsNoQuestion(t *testing.T) {
 				if want := view.Judge(&Request{Slot: i, Writes: true}) == (Verdict{}); has != want && i != 6000 {
 					t.Fatalf("%.1s, slot %d: served %t", self, i, has)
 				}
-				if has {
-					served++
-				}
-			}
-			if n := view.Served().Count(); n != served {
-				t.Errorf("%d slots are served, of %d", served, n)
 			}
 		}
 	}

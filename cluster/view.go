@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"math/bits"
 	"slices"
 	"time"
 
@@ -44,14 +43,6 @@ type Served [slot.Count / 64]uint64
 func (s *Served) Has(slot int) bool { return s[slot>>6]>>(slot&63)&1 != 0 }
 
 func (s *Served) remove(slot int) { s[slot>>6] &^= 1 << (slot & 63) }
-
-// Count returns the size of the set.
-func (s *Served) Count() (n int) {
-	for _, word := range s {
-		n += bits.OnesCount64(word)
-	}
-	return n
-}
 
 // NewView returns the view of the node with that ID.
 func NewView(t *Topology, self string, rules Rules) *View {

@@ -47,7 +47,7 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 			entry.Mark(useOf(e.level))
 			*entry.Value() = decision.TAT
 		} else {
-			table.InsertMarked(key.place, key.Hash, key.Bytes, decision.TAT, e.now, useOf(e.level))
+			table.InsertAt(key.place, key.Hash, key.Bytes, decision.TAT, e.now, useOf(e.level))
 		}
 		e.decided(key, limit, quantity, stored, decision)
 	}

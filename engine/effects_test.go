@@ -69,7 +69,7 @@ func TestEffectsAreAllChanges(t *testing.T) {
 		if partial.told-toldPartial > 0 && !attached {
 			t.Fatalf("step %d: a detached sink was told", step)
 		}
-		if e.Digest() != whole.Digest() {
+		if e.digest() != whole.digest() {
 			t.Fatalf("step %d: the sink's state differs", step)
 		}
 	}
@@ -167,7 +167,7 @@ func operate(t *testing.T, random *rand.Rand, e *Engine, hasher keyspace.Hasher)
 	case 6:
 		e.Sweep(true)
 		if random.IntN(4) == 0 {
-			e.Evict(keyspace.Order(random.IntN(3)))
+			e.Evict(Order(random.IntN(2)))
 		}
 	case 7:
 		if e.Watched() == 0 {

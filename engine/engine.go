@@ -242,7 +242,7 @@ func (e *Engine) put(key *Key, entry keyspace.Entry, tatNanos int64) (before int
 		if e.mayBeString(key) && e.dropString(key) {
 			before = tatNanos
 		}
-		e.databases[key.DB].InsertMarked(key.place, key.Hash, key.Bytes, tatNanos, e.now, useOf(e.level))
+		e.databases[key.DB].InsertAt(key.place, key.Hash, key.Bytes, tatNanos, e.now, useOf(e.level))
 	}
 	return before, true
 }

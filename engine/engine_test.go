@@ -38,17 +38,17 @@ func TestDigest(t *testing.T) {
 	}
 	order := rand.New(rand.NewPCG(1, 2)).Perm(1000)
 	a, b := make(order, false), make(rand.New(rand.NewPCG(3, 4)).Perm(1000), true)
-	if a.Digest() != b.Digest() || a.Digest() == 0 {
-		t.Errorf("digests %x and %x of the same state", a.Digest(), b.Digest())
+	if a.digest() != b.digest() || a.digest() == 0 {
+		t.Errorf("digests %x and %x of the same state", a.digest(), b.digest())
 	}
-	if c := make(order[1:], false); c.Digest() == a.Digest() {
+	if c := make(order[1:], false); c.digest() == a.digest() {
 		t.Error("a missing key does not change the digest")
 	}
-	if empty := New(keyspace.NewHasher()); empty.Digest() != 0 {
+	if empty := New(keyspace.NewHasher()); empty.digest() != 0 {
 		t.Error("an empty engine's digest is not 0")
 	}
 	a.Store(Key{DB: 0, Hash: a.hasher.Sum([]byte("key16")), Bytes: []byte("key16")}, start+99)
-	if a.Digest() == b.Digest() {
+	if a.digest() == b.digest() {
 		t.Error("another TAT does not change the digest")
 	}
 }

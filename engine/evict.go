@@ -22,7 +22,7 @@ type choice struct {
 	evicted uint64 // Stats.Evicted when the round began
 }
 
-// EvictChosen is a step of Evict with keyspace.StaleOnly for one of several shards. all has the Census of
+// EvictChosen is a step of Evict with ByShares for one of several shards. all has the Census of
 // each that has one, and uncountedBytes is what the others could evict. It returns false if this shard is
 // to lose no key now, or needs TakeCensus first.
 func (e *Engine) EvictChosen(all []*eviction.Census, uncountedBytes int64) (worked bool) {
@@ -98,7 +98,7 @@ func (e *Engine) DeleteCopy(key Key) {
 	}
 }
 
-// evictAlone is a step of Evict with keyspace.StaleOnly.
+// evictAlone is a step of Evict with ByShares.
 func (e *Engine) evictAlone(expiringOnly bool) (freedBytes int) {
 	before := e.UsedBytes()
 	e.TakeCensus(expiringOnly)

@@ -56,7 +56,7 @@ func (f *flood) add(keys, calls int) {
 			f.allows(f.key(0, fmt.Sprintf("flood:%09d", f.keys)), dayLimit)
 		}
 		for f.UsedBytes() > floodRoomBytes {
-			f.Evict(keyspace.StaleOnly)
+			f.Evict(ByShares)
 		}
 	}
 }
@@ -164,7 +164,7 @@ func TestCallersStayLimitedWhenTheirTurnComes(t *testing.T) {
 			f.allows(f.key(0, fmt.Sprintf("otp:%04d%04d", round, n)), once)
 		}
 		for f.UsedBytes() > floodRoomBytes {
-			f.Evict(keyspace.StaleOnly)
+			f.Evict(ByShares)
 		}
 	}
 	if allowed != callers || f.Stats().Evicted < 6000 {
@@ -177,9 +177,9 @@ func TestEvictionEndsWhileAllKeysAreUsed(t *testing.T) {
 	f := newFlood(t)
 	f.add(2*floodRoomKeys, 1)
 	for goal, steps := f.UsedBytes()/2, 0; f.UsedBytes() > goal; steps++ {
-		f.Each(0, func(key []byte, _ int64) { f.recent.Note(f.hasher.Sum(key)) })
+		f.each(0, func(key []byte, _ Value) { f.recent.Note(f.hasher.Sum(key)) })
 		for range 4 {
-			f.Evict(keyspace.StaleOnly)
+			f.Evict(ByShares)
 		}
 		if steps > 200 {
 			t.Fatalf("%d bytes are left", f.UsedBytes())
@@ -192,7 +192,7 @@ func TestEvictionOfRefusedKeysEnds(t *testing.T) {
 	f := newFlood(t)
 	f.add(floodRoomKeys/2, 11)
 	for steps, more := 0, true; more; steps++ {
-		if _, more = f.Evict(keyspace.StaleOnly); steps > 1000 {
+		if _, more = f.Evict(ByShares); steps > 1000 {
 			t.Fatalf("%d keys are left", f.Len(0))
 		}
 	}
@@ -203,7 +203,7 @@ func TestEvictionOfRefusedKeysEnds(t *testing.T) {
 
 // TestEvictionEndsAtPermits: permits stay, also copies such as a replica gets, and all else goes.
 func TestEvictionEndsAtPermits(t *testing.T) {
-	for order := keyspace.SmallestFirst; order <= keyspace.StaleOnly; order++ {
+	for _, order := range []Order{ByShares, AtRandom} {
 		f := newFlood(t)
 		const permits = 1000
 		for i := range permits / 2 {
@@ -230,7 +230,7 @@ func TestEvictionEndsAtPermits(t *testing.T) {
 
 // TestEvictionEndsAtAssignments: they stay whether they have an end or not.
 func TestEvictionEndsAtAssignments(t *testing.T) {
-	for order := keyspace.SmallestFirst; order <= keyspace.StaleOnly; order++ {
+	for _, order := range []Order{ByShares, AtRandom} {
 		f := newFlood(t)
 		const identities = 1000
 		for i := range identities {

@@ -83,7 +83,7 @@ func loseAllKeys(t testing.TB, run func(e *Engine, what string, step func())) {
 	repeat("busy-sweep", sweep(false))
 	repeat("idle-sweep", sweep(true))
 	limit := e.UsedBytes() * 9 / 10
-	repeat("eviction", func() bool { e.Evict(keyspace.StaleOnly); return e.UsedBytes() > limit })
+	repeat("eviction", func() bool { e.Evict(ByShares); return e.UsedBytes() > limit })
 	repeat("flush", func() bool { e.Flush(0); return false })
 	repeat("sweep-after-flush", sweep(false))
 	if e.Bytes() > 1<<20 {

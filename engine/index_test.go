@@ -60,7 +60,7 @@ func TestIndexFollowsTickets(t *testing.T) {
 		}
 		for _, name := range []string{"org", "org3"} {
 			caller, got, want := xxhash.Sum64String(name), map[string]int{}, map[string]int{}
-			f.EachValue(db, func(key []byte, v Value) {
+			f.each(db, func(key []byte, v Value) {
 				if limitstate.IsRecord(v.Bytes) && (name == "org" || key[len(key)-1] == '3') {
 					want[string(key)]++
 				}
@@ -84,7 +84,7 @@ func (f *flood) sweepAll() {
 		f.Advance(f.now + int64(time.Hour))
 		f.Sweep(true)
 	}
-	if indexes, _ := f.HeapBytes(); indexes != 0 || f.MayHaveTickets() || f.Len(0)+f.Len(1) > 0 {
+	if indexes, _ := f.HeapBytes(); indexes != 0 || f.OpenTickets() > 0 || f.Len(0)+f.Len(1) > 0 {
 		f.t.Errorf("%d bytes of indexes, %d tickets and %d keys are left", indexes, f.OpenTickets(), f.Len(0)+f.Len(1))
 	}
 }

@@ -8,9 +8,9 @@ import (
 
 // This file keeps each key's eviction.Level in the two bits of its keyspace.Use.
 
-// useOf maps eviction.Unknown to keyspace.Fresh, which a table gives to a new entry. levelIn reverses it.
-func useOf(level eviction.Level) keyspace.Use { return keyspace.Use(level) ^ keyspace.Fresh }
-func levelIn(use keyspace.Use) eviction.Level { return eviction.Level(use ^ keyspace.Fresh) }
+// useOf returns the bits that stand for a level. levelIn reverses it.
+func useOf(level eviction.Level) keyspace.Use { return keyspace.Use(level) }
+func levelIn(use keyspace.Use) eviction.Level { return eviction.Level(use) }
 
 func levelAfter(d *gcra.Decision) eviction.Level { return eviction.LevelOf(d.Limit, d.Remaining) }
 

@@ -91,10 +91,10 @@ func TestThrottleAllIsOneByOne(t *testing.T) {
 		requests := randomLimits(random, hasher)
 		n := len(requests)
 		gotOfParts := make([]gcra.Decision, n)
-		before := whole.Digest()
+		before := whole.digest()
 		probed, probeErr := whole.ProbeAll(requests)
 		probed = slices.Clone(probed)
-		if whole.Digest() != before {
+		if whole.digest() != before {
 			t.Fatalf("call %d: a probe changed something", call)
 		}
 		if random.IntN(2) == 0 {
@@ -109,7 +109,7 @@ func TestThrottleAllIsOneByOne(t *testing.T) {
 		if err != wantErr || probeErr != wantErr || errOfParts != wantErr {
 			t.Fatalf("call %d: errors %v, of a probe %v, of parts %v, want %v", call, err, probeErr, errOfParts, wantErr)
 		}
-		if whole.Digest() != parts[0].Digest()^parts[1].Digest()^parts[2].Digest() {
+		if whole.digest() != parts[0].digest()^parts[1].digest()^parts[2].digest() {
 			t.Fatalf("call %d: the parts hold something else", call)
 		}
 		if err != nil {

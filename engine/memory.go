@@ -1,7 +1,5 @@
 package engine
 
-import "github.com/cellserver/cellserver/keyspace"
-
 // Bytes returns how much of the system's memory the tables hold. It takes well under a microsecond, so callers may use it
 // freely.
 func (e *Engine) Bytes() int {
@@ -43,12 +41,6 @@ func (e *Engine) SparedBytes() (byEvict, byEvictExpiring int) {
 	return byEvict, byEvictExpiring
 }
 
-// LastingBytes estimates how much of UsedBytes belongs to keys without an expiry, except assignments.
-func (e *Engine) LastingBytes() int {
-	byEvict, byEvictExpiring := e.SparedBytes()
-	return byEvictExpiring - byEvict
-}
-
 // Pack lowers UsedBytes by the space that deleted and swept keys have left, and loses no key. It is
 // for a caller who is short of memory: otherwise new keys reuse that space. It does one step, which
 // takes as long as one of Evict at most. It returns false, at once, if there was nothing to do.
@@ -68,7 +60,18 @@ func (e *Engine) Pack() (worked bool) {
 	return false
 }
 
-// evictionCursor is where the next step of Evict continues, in an order other than keyspace.StaleOnly.
+// An Order determines which keys Evict removes first.
+type Order int
+
+const (
+	// ByShares removes keys of a limit that has more than its share, which have spent little and were not
+	// used lately: see package eviction. Some steps only look, and free nothing.
+	ByShares Order = iota
+	// AtRandom removes any keys.
+	AtRandom
+)
+
+// evictionCursor is where the next step of Evict continues with AtRandom.
 type evictionCursor struct {
 	db      int
 	strings bool // the cursor is in the database's second table
@@ -82,26 +85,22 @@ const evictedSegments = 64
 // as an insertion that rebuilds a part of the table. It returns by how much UsedBytes has dropped, and whether there are keys
 // left. To free more, call it again, as often as a pass has time for. Each removal is an effect, like one by Delete.
 //
-// keyspace.SmallestFirst removes the keys whose buckets will be full soonest. keyspace.StaleOnly
-// removes keys of a limit that has more than its share, which have spent little and were not used lately; some steps only
-// look, and free nothing. keyspace.Shuffled removes any keys.
-//
 // Keys that hold permits are never removed, and do not count as left.
-func (e *Engine) Evict(order keyspace.Order) (freedBytes int, more bool) {
+func (e *Engine) Evict(order Order) (freedBytes int, more bool) {
 	return e.evict(order, false)
 }
 
 // EvictExpiring is Evict among the keys that have an expiry.
-func (e *Engine) EvictExpiring(order keyspace.Order) (freedBytes int, more bool) {
+func (e *Engine) EvictExpiring(order Order) (freedBytes int, more bool) {
 	return e.evict(order, true)
 }
 
-func (e *Engine) evict(order keyspace.Order, expiringOnly bool) (freedBytes int, more bool) {
-	if order == keyspace.StaleOnly {
+func (e *Engine) evict(order Order, expiringOnly bool) (freedBytes int, more bool) {
+	if order == ByShares {
 		freedBytes = e.evictAlone(expiringOnly)
 	} else {
 		e.choice = choice{}
-		freedBytes = e.evictInOrder(order, expiringOnly)
+		freedBytes = e.evictAtRandom(expiringOnly)
 	}
 	return freedBytes, e.hasEvictable(expiringOnly)
 }
@@ -115,7 +114,7 @@ func (e *Engine) hasEvictable(expiringOnly bool) bool {
 	return false
 }
 
-func (e *Engine) evictInOrder(order keyspace.Order, expiringOnly bool) (freedBytes int) {
+func (e *Engine) evictAtRandom(expiringOnly bool) (freedBytes int) {
 	at := &e.eviction
 	for range evictedSegments {
 		tats, strings := e.evictable(at.db, expiringOnly)
@@ -123,9 +122,9 @@ func (e *Engine) evictInOrder(order keyspace.Order, expiringOnly bool) (freedByt
 		at.cursor = 0
 		switch {
 		case !at.strings && tats: // it frees nothing only in an empty segment
-			at.cursor, freedBytes = e.databases[at.db].EvictEntries(cursor, e.now, order, evicted)
+			at.cursor, freedBytes = e.databases[at.db].Evict(cursor, e.now, evicted)
 		case at.strings && strings:
-			at.cursor, freedBytes = e.strings[at.db].EvictEntries(cursor, e.stringClock(), order, expiringOnly, evicted)
+			at.cursor, freedBytes = e.strings[at.db].Evict(cursor, e.stringClock(), expiringOnly, evicted)
 			looked = true
 		}
 		if at.cursor == 0 {

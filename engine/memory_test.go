@@ -7,7 +7,7 @@ import (
 	"github.com/cellserver/cellserver/keyspace"
 )
 
-// TestEvict: eviction to a limit removes keys from all databases, those that are full soonest first, counts each, tells of it as of a
+// TestEvict: eviction to a limit removes keys from all databases, counts each, tells of it as of a
 // delete, and ends with an empty engine.
 func TestEvict(t *testing.T) {
 	const keys, dead = 20_000, 1_000
@@ -22,13 +22,13 @@ func TestEvict(t *testing.T) {
 	}
 	e.Advance(start + dead)
 	copied.Advance(start + dead)
-	first, last := []byte("key:1000"), []byte("key:19999")
-	watch := e.Watch(Key{DB: 0, Hash: hasher.Sum(first), Bytes: first})
+	watched := []byte("key:1000")
+	watch := e.Watch(Key{DB: 0, Hash: hasher.Sum(watched), Bytes: watched})
 	seen := e.Glimpse(watch)
 
 	limit := e.UsedBytes() * 3 / 4
 	for before := e.UsedBytes(); before > limit; before = e.UsedBytes() {
-		if freed, more := e.Evict(keyspace.SmallestFirst); freed != before-e.UsedBytes() || freed <= 0 || !more {
+		if freed, more := e.Evict(AtRandom); freed != before-e.UsedBytes() || freed <= 0 || !more {
 			t.Fatalf("freed %d, in truth %d; more = %t", freed, before-e.UsedBytes(), more)
 		}
 	}
@@ -37,19 +37,22 @@ func TestEvict(t *testing.T) {
 	if evicted == 0 || left+evicted > keys || left+evicted < keys-dead || left < keys/2 {
 		t.Errorf("%d of %d keys are left, %d evicted", left, keys, evicted)
 	}
-	if !e.HasChanged(watch, seen) || !e.Live(Key{DB: 1, Hash: hasher.Sum(last), Bytes: last}) {
-		t.Error("the key that is full first was not evicted, or the one that is last was")
+	if e.Len(0) >= (keys-dead)/2 || e.Len(1) >= (keys-dead)/2 {
+		t.Errorf("the databases have %d and %d keys left, want both to lose some", e.Len(0), e.Len(1))
 	}
-	if e.Digest() != copied.Digest() {
+	if e.digest() != copied.digest() {
 		t.Error("a sink's state differs")
 	}
 	for more := true; more; {
-		_, more = e.Evict(keyspace.Shuffled)
+		_, more = e.Evict(AtRandom)
 	}
-	if e.UsedBytes() != 0 || e.Digest() != 0 || copied.Digest() != 0 {
+	if e.UsedBytes() != 0 || e.digest() != 0 || copied.digest() != 0 {
 		t.Errorf("%d bytes are in use after all was evicted", e.UsedBytes())
 	}
-	if freed, more := e.Evict(keyspace.Shuffled); freed != 0 || more {
+	if !e.HasChanged(watch, seen) {
+		t.Error("the eviction of a watched key did not count as a change")
+	}
+	if freed, more := e.Evict(AtRandom); freed != 0 || more {
 		t.Errorf("an empty engine frees %d, more = %t", freed, more)
 	}
 }

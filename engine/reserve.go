@@ -12,15 +12,10 @@ func (e *Engine) Reserve(db int, tats, strings []uint64) {
 	}
 }
 
-// StoreReserved is Store, but faster for a new key for which Reserve has made room.
-func (e *Engine) StoreReserved(db int, hash uint64, key []byte, tatNanos int64) {
-	e.StoreReservedLeveled(db, hash, key, tatNanos, eviction.Unknown)
-}
-
-// StoreReservedLeveled is StoreReserved for a caller who knows the key's level.
-func (e *Engine) StoreReservedLeveled(db int, hash uint64, key []byte, tatNanos int64, level eviction.Level) {
+// StoreReserved is StoreLeveled, but faster for a new key for which Reserve has made room.
+func (e *Engine) StoreReserved(db int, hash uint64, key []byte, tatNanos int64, level eviction.Level) {
 	isString := e.hasStrings(db) && e.strings[db].Find(hash, key).Exists()
-	if isString || e.effects != nil || tatNanos <= e.now || !e.databases[db].InsertReservedMarked(hash, key, tatNanos, useOf(level)) {
+	if isString || e.effects != nil || tatNanos <= e.now || !e.databases[db].InsertReserved(hash, key, tatNanos, useOf(level)) {
 		e.StoreLeveled(Key{DB: db, Hash: hash, Bytes: key}, tatNanos, level)
 		return
 	}

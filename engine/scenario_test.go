@@ -122,14 +122,14 @@ func (s *scenario) run(operation string, args []string) string {
 		return fmt.Sprint(e.Len(s.db))
 	case "keys":
 		var keys []string
-		e.Each(s.db, func(key []byte, _ int64) { keys = append(keys, string(key)) })
+		e.each(s.db, func(key []byte, _ Value) { keys = append(keys, string(key)) })
 		slices.Sort(keys)
 		return strings.Join(keys, " ") + "."
 	case "sweep":
 		for e.Sweep(true) {
 		}
 	case "digest":
-		return fmt.Sprintf("%016x", e.Digest())
+		return fmt.Sprintf("%016x", e.digest())
 	case "stats":
 		return fmt.Sprintf("%+v", e.Stats())
 	default:

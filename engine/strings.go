@@ -118,7 +118,7 @@ func (e *Engine) storeString(
 	expires := expiryMillis != NoExpiry
 	isTicket := expires && slot.IsTicket(key.Bytes)
 	pin := isTicket || expires && (limitstate.IsPermits(value) || limitstate.IsRecord(value)) || limitstate.IsAssignments(value)
-	e.strings[key.DB].PutMarked(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock(), useOf(level), pin)
+	e.strings[key.DB].Put(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock(), useOf(level), pin)
 	if isTicket {
 		e.storedTicket(key, wasLive)
 	}

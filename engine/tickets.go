@@ -76,17 +76,6 @@ func (e *Engine) OpenTickets() (count int) {
 	return count
 }
 
-// MayHaveTickets reports whether a ticket may be open.
-func (e *Engine) MayHaveTickets() bool { return e.OpenTickets() > 0 }
-
-// EachTicket calls visit for the open tickets of a hash slot, and for some others. The bytes of key and
-// value are good until visit returns.
-func (e *Engine) EachTicket(db, inSlot int, visit func(key []byte, v Value)) {
-	if e.hasStrings(db) {
-		e.strings[db].EachTicket(inSlot, func(key []byte, deadline int64, data []byte) { e.visitLive(key, deadline, data, visit) })
-	}
-}
-
 // ScanTickets is ScanValues for the open tickets that name a caller of that hash slot, by the hash that
 // their records have. It may visit other tickets too.
 func (e *Engine) ScanTickets(

@@ -87,8 +87,8 @@ func TestLimitOnAnotherKindChangesNothing(t *testing.T) {
 			e := atMidday()
 			key := e.keyNamed(0, "k")
 			_ = first(e, &key)
-			before := e.Digest()
-			if err := second(e, &key); i != j && (!errors.Is(err, ErrWrongType) || e.Digest() != before) || i == j && err != nil {
+			before := e.digest()
+			if err := second(e, &key); i != j && (!errors.Is(err, ErrWrongType) || e.digest() != before) || i == j && err != nil {
 				t.Errorf("kind %d after kind %d: %v", j, i, err)
 			}
 			e.Advance(midday + 3e9)
@@ -173,7 +173,7 @@ func TestEffectsCoverBothTables(t *testing.T) {
 		case r < 9990:
 			e.Sweep(true)
 		case r < 9996:
-			e.Evict(keyspace.Order(r % 3))
+			e.Evict(Order(r % 2))
 		case r < 9999:
 			e.Swap(0, 1)
 		default:
@@ -202,13 +202,13 @@ func (m *mirror) compare(copied *Engine) {
 			m.t.Fatalf("database %d has %d entries, %d lasting; its mirror %d, %d", db, m.of.Len(db), got, len(values), lasting)
 		}
 	}
-	if m.of.Digest() != digest || copied.Digest() != digest {
-		m.t.Fatalf("the engine has the digest %x and its follower %x, want the mirror's %x", m.of.Digest(), copied.Digest(), digest)
+	if m.of.digest() != digest || copied.digest() != digest {
+		m.t.Fatalf("the engine has the digest %x and its follower %x, want the mirror's %x", m.of.digest(), copied.digest(), digest)
 	}
 }
 
 func TestEvictExpiringSparesKeysWithoutExpiry(t *testing.T) {
-	for order := keyspace.SmallestFirst; order <= keyspace.StaleOnly; order++ {
+	for _, order := range []Order{ByShares, AtRandom} {
 		e, want := atMidday(), map[string]bool{}
 		for i := range 2400 {
 			key := e.keyNamed(i%2, strconv.Itoa(i))
@@ -220,7 +220,7 @@ func TestEvictExpiringSparesKeysWithoutExpiry(t *testing.T) {
 				want[string(key.Bytes)] = true
 			}
 		}
-		evictAll := func(evict func(keyspace.Order) (int, bool)) map[string]bool {
+		evictAll := func(evict func(Order) (int, bool)) map[string]bool {
 			for steps, more := 0, true; more; steps++ {
 				if _, more = evict(order); steps > 10_000 {
 					t.Fatalf("order %d: eviction does not end", order)
@@ -228,15 +228,19 @@ func TestEvictExpiringSparesKeysWithoutExpiry(t *testing.T) {
 			}
 			left := map[string]bool{}
 			for db := range 2 {
-				e.EachValue(db, func(key []byte, _ Value) { left[string(key)] = true })
+				e.each(db, func(key []byte, _ Value) { left[string(key)] = true })
 			}
 			return left
 		}
-		if e.LastingBytes() >= e.UsedBytes() {
+		lastingBytes := func() int {
+			byEvict, byEvictExpiring := e.SparedBytes()
+			return byEvictExpiring - byEvict
+		}
+		if lastingBytes() >= e.UsedBytes() {
 			t.Errorf("order %d: nothing seems evictable", order)
 		}
-		if left := evictAll(e.EvictExpiring); !maps.Equal(left, want) || e.LastingBytes() != e.UsedBytes() {
-			t.Errorf("order %d: %d keys are left, want %d; %d of %d bytes last", order, len(left), len(want), e.LastingBytes(), e.UsedBytes())
+		if left := evictAll(e.EvictExpiring); !maps.Equal(left, want) || lastingBytes() != e.UsedBytes() {
+			t.Errorf("order %d: %d keys are left, want %d; %d of %d bytes last", order, len(left), len(want), lastingBytes(), e.UsedBytes())
 		}
 		if left := evictAll(e.Evict); len(left) > 0 || e.UsedBytes() > 0 {
 			t.Errorf("order %d: Evict left %d keys in %d bytes", order, len(left), e.UsedBytes())

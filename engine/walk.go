@@ -26,13 +26,6 @@ func (e *Engine) ScanSegmentValues(db int, cursor uint64, visit func(key []byte,
 	})
 }
 
-// EachValue calls visit for every live key of a database.
-func (e *Engine) EachValue(db int, visit func(key []byte, v Value)) {
-	for cursor := e.ScanSegmentValues(db, 0, visit); cursor != 0; {
-		cursor = e.ScanSegmentValues(db, cursor, visit)
-	}
-}
-
 // MostInSlot bounds the number of a hash slot's keys on a node of a cluster. It reads no key.
 func (e *Engine) MostInSlot(slot int) int { return e.both(0).MostInSlot(slot) }
 
@@ -77,13 +70,6 @@ func (e *Engine) ScanStrings(db int, cursor uint64, count int, visit func(key []
 		return e.strings[db].ScanSegment(cursor, live)
 	}
 	return e.strings[db].Scan(cursor, count, live)
-}
-
-// Each calls visit for every live TAT of a database.
-func (e *Engine) Each(db int, visit func(key []byte, tatNanos int64)) {
-	for cursor := e.ScanSegment(db, 0, visit); cursor != 0; {
-		cursor = e.ScanSegment(db, cursor, visit)
-	}
 }
 
 // randomTries is how often Random draws.
@@ -135,17 +121,8 @@ func (e *Engine) SampleTTL(db, samples int, draw func() uint64) (live, dead int,
 	return live, dead, meanNanos / float64(max(1, expiring))
 }
 
-// Digest folds the live entries of all databases into one number that does not depend on their order, on the hash seed
-// or on dead entries: engines with the same state have the same digest, and the digests of a keyspace's shards combine
-// by exclusive or. An empty engine's is 0.
-func (e *Engine) Digest() (digest uint64) {
-	for db := range e.databases {
-		e.EachValue(db, func(key []byte, v Value) { digest ^= DigestOfValue(db, key, v) })
-	}
-	return digest
-}
-
-// DigestOf returns the part of one live entry in Digest, which combines the parts by exclusive or.
+// DigestOf returns one live entry's part of a keyspace's digest. The parts combine by exclusive or, so the digest depends
+// neither on the order of the entries, nor on the hash seed or the number of shards.
 func DigestOf(db int, key []byte, tatNanos int64) uint64 {
 	record := binary.BigEndian.AppendUint64([]byte{byte(db)}, uint64(tatNanos))
 	return xxhash.Sum64(append(record, key...))

@@ -17,7 +17,7 @@ func TestSampleGoesByTheHash(t *testing.T) {
 			data = []byte(strings.Repeat("x", 9000))
 		}
 		all = append(all, Candidate{Key: key, Data: data, Hash: hasher.Sum(key)})
-		table.Put(StringEntry{}, hasher.Sum(key), key, data, 10, 0)
+		table.Put(StringEntry{}, hasher.Sum(key), key, data, 10, 0, 0, false)
 	}
 	for stride := 20; stride < 20_000; stride += stride / 20 {
 		got, want := map[uint64]int64{}, map[uint64]int64{}

@@ -66,14 +66,11 @@
 //
 // # Eviction
 //
-// Where memory is short, Evict makes one segment a block smaller and takes out the entries with the smallest values in it, some 50 of
-// 900. A segment is a random sample of the table, so these are nearly the smallest of all, without any order kept among entries. Redis
-// compares five keys at a time; here it is hundreds, since their values lie side by side.
+// Where memory is short, Evict makes one segment a block smaller and takes out entries at random, some 50 of 900.
 //
-// Values alone would let a flood of new keys push out those that matter. So each entry has a Use, two
-// bits on the cache line of its tag. Package engine keeps there how much of its limit a key has spent,
-// and chooses among the Candidates itself. For other callers, the order StaleOnly chooses among the
-// entries that Age has lowered to Stale: segmented LRU, approximated by a clock hand.
+// That would let a flood of new keys push out those that matter. So each entry has a Use, two bits on the
+// cache line of its tag. Package engine keeps there how much of its limit a key has spent, and chooses
+// among the Candidates itself.
 //
 // # Strings
 //

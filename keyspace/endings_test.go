@@ -10,7 +10,7 @@ import (
 func TestMayHave(t *testing.T) {
 	hasher := NewHasher()
 	s := NewStrings(hasher.Sum)
-	put := func(key []byte) { s.Put(StringEntry{}, hasher.Sum(key), key, []byte("v"), Never, 0) }
+	put := func(key []byte) { s.Put(StringEntry{}, hasher.Sum(key), key, []byte("v"), Never, 0, 0, false) }
 	ticket := []byte("cl:{abc}" + strings.Repeat("x", slot.TicketKeyBytes-slot.TicketNameAt))
 	for _, key := range [][]byte{ticket, {}} {
 		if put(key); !s.MayHave(key) {

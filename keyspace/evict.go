@@ -2,43 +2,20 @@ package keyspace
 
 import "slices"
 
-// An Order determines which entries Evict removes first.
-type Order int
-
-const (
-	SmallestFirst Order = iota // by value
-	Shuffled                   // each entry is as likely as any other
-	StaleOnly                  // by value, among the entries whose Use is Stale; see Aging
-)
-
-// Evict makes one segment smaller, by a block of slots and its records, and removes as many entries as necessary: first dead
-// ones, then live ones in the given order. It calls evicted for each live one after removing them. The key is valid only during
-// that call, and evicted must not use the table. Evict returns the cursor of the next segment, 0 after the last, and by how
-// much UsedBytes has dropped.
-//
-// A segment is a random sample of the table's keys, hundreds of them where there are that many, so the smallest values of one are
-// among the smallest of all: see TestEvictionOrder.
-//
-// Each step on a segment with entries removes at least one entry or frees a block. So repeated calls get below any limit, at
-// the latest when the table is empty. With StaleOnly that takes calls of Age too: a step removes no more than the stale entries,
-// and leaves a segment alone that has none.
-func (t *Table) Evict(
-	cursor uint64, now int64, order Order, evicted func(hash uint64, key []byte),
-) (next uint64, freedBytes int) {
-	return t.evict(cursor, now, order, false, func(hash uint64, key []byte, _ int64) { evicted(hash, key) })
-}
-
 // An Evicted is told of an entry that was evicted. It must not use the table, or keep the key.
 type Evicted func(hash uint64, key []byte, deadline int64)
 
-// EvictEntries is Evict for a caller who also wants the deadlines.
-func (t *Table) EvictEntries(cursor uint64, now int64, order Order, evicted Evicted) (next uint64, freedBytes int) {
-	return t.evict(cursor, now, order, false, evicted)
+// Evict makes one segment smaller, by a block of slots and its records, and removes as many entries as necessary: first dead
+// ones, then live ones at random. It calls evicted for each live one after removing them. Evict returns the cursor of the next
+// segment, 0 after the last, and by how much UsedBytes has dropped.
+//
+// Each step on a segment with entries removes at least one entry or frees a block. So repeated calls get below any limit, at
+// the latest when the table is empty.
+func (t *Table) Evict(cursor uint64, now int64, evicted Evicted) (next uint64, freedBytes int) {
+	return t.evict(cursor, now, false, evicted)
 }
 
-func (t *Table) evict(
-	cursor uint64, now int64, order Order, expiringOnly bool, evicted Evicted,
-) (next uint64, freedBytes int) {
+func (t *Table) evict(cursor uint64, now int64, expiringOnly bool, evicted Evicted) (next uint64, freedBytes int) {
 	s := t.segmentAt(cursor)
 	next = s.end() & (1<<positionBits - 1)
 	if s.live == 0 {
@@ -55,23 +32,17 @@ func (t *Table) evict(
 	case len(s.groups) == 1:
 		victims = (int(s.live) + 1) / 2
 	}
-	isCandidate := func(e entry) bool {
-		return (order != StaleOnly || e.use == Stale) && t.mayEvict(s, e.record, e.value, expiringOnly)
-	}
+	isCandidate := func(e entry) bool { return t.mayEvict(s, e.record, e.value, expiringOnly) }
 	if victims > 0 && !s.hasAny(isCandidate) {
 		return next, 0
 	}
 	entries := t.gather(s)
 	candidates := entries
-	if order == StaleOnly || s.hasData {
+	if s.hasData {
 		candidates = entries[:partition(entries, isCandidate)]
 	}
 	victims = min(victims, len(candidates))
-	if order == Shuffled {
-		rotate(candidates, scatter(t.rebuilds))
-	} else {
-		selectSmallest(candidates, victims)
-	}
+	rotate(candidates, scatter(t.rebuilds))
 	t.evictFirst(s, entries, victims, evicted)
 	return next, before - t.UsedBytes()
 }
@@ -126,34 +97,5 @@ func rotate(entries []entry, r uint64) {
 		slices.Reverse(entries[:first])
 		slices.Reverse(entries[first:])
 		slices.Reverse(entries)
-	}
-}
-
-// selectSmallest reorders the entries so that the first n are those with the smallest values (Hoare's Find). The pivots are chosen by
-// hashes, so no order of the values makes it slow.
-func selectSmallest(entries []entry, n int) {
-	for low, high := 0, len(entries)-1; low < high; {
-		pivot := entries[low+int(scatter(entries[low].hash)%uint64(high-low+1))].value
-		i, j := low, high
-		for i <= j {
-			for entries[i].value < pivot {
-				i++
-			}
-			for entries[j].value > pivot {
-				j--
-			}
-			if i <= j {
-				entries[i], entries[j] = entries[j], entries[i]
-				i, j = i+1, j-1
-			}
-		}
-		switch {
-		case n <= j:
-			high = j
-		case n >= i:
-			low = i
-		default:
-			return
-		}
 	}
 }

@@ -117,7 +117,7 @@ func fillAndEmpty(size func(*Table) int, run func(table *Table, step func())) (f
 	full = size(table)
 	var cursor uint64
 	for range 1000 {
-		run(table, func() { cursor, _ = table.Evict(cursor, never, SmallestFirst, func(uint64, []byte) {}) })
+		run(table, func() { cursor, _ = table.Evict(cursor, never, func(uint64, []byte, int64) {}) })
 	}
 	for range roundsUntilQuiet {
 		for cursor, first := uint64(0), true; first || cursor != 0; first = false {

@@ -38,7 +38,6 @@ type model struct {
 	hash  func([]byte) uint64
 	want  map[string]int64
 	uses  map[string]Use // of the keys in want
-	aging Aging
 	now   int64
 	sweep uint64
 	ops   int
@@ -56,7 +55,7 @@ func (m *model) set(key string, value int64) {
 		m.uses[key] = Use(value % uses)
 		m.table.EntryAt(nil, m.hash(k), k).Mark(m.uses[key])
 	} else {
-		m.uses[key] = Fresh
+		m.uses[key] = 0
 		m.table.Insert(m.hash(k), k, value, m.now)
 		m.dropDead()
 	}
@@ -120,46 +119,22 @@ func (m *model) sweepSome(budget int) {
 	m.table.GiveBack()
 }
 
-func isStale(e entry) bool { return e.use == Stale }
-
-// evict checks that what goes was alive, and that of its segment nothing smaller stays.
-func (m *model) evict(at uint64, order Order) {
+// evict checks that what goes was alive, and that each step makes progress.
+func (m *model) evict(at uint64) {
 	s := m.table.segmentOf(at << 4)
-	largest := int64(-1)
 	before, used := m.table.Len(), m.table.UsedBytes()
-	_, freed := m.table.Evict(position(at<<4), m.now, order, func(hash uint64, key []byte) {
+	_, freed := m.table.Evict(position(at<<4), m.now, func(hash uint64, key []byte, deadline int64) {
 		value, ok := m.want[string(key)]
-		if !ok || value <= m.now || hash != m.hash(key) || order == StaleOnly && m.uses[string(key)] != Stale {
+		if !ok || value <= m.now || hash != m.hash(key) || deadline != value {
 			m.t.Fatalf("Evict removes %.20q of %d, %t, at %d", key, value, ok, m.now)
 		}
-		largest = max(largest, value)
 		delete(m.want, string(key))
 	})
 	m.dropDeadOf(m.table.Len())
 	if freed != used-m.table.UsedBytes() || freed < 0 ||
-		before > 0 && s.live > 0 && freed == 0 && m.table.Len() == before && (order != StaleOnly || s.hasAny(isStale)) {
+		before > 0 && s.live > 0 && freed == 0 && m.table.Len() == before {
 		m.t.Fatalf("Evict frees %d, %d are gone, %d entries of %d left", freed, used-m.table.UsedBytes(), m.table.Len(), before)
 	}
-	if order == Shuffled {
-		return
-	}
-	for _, e := range m.table.gather(s) {
-		if e.value < largest && (order == SmallestFirst || e.use == Stale) {
-			m.t.Fatalf("Evict takes a value of %d and leaves one of %d", largest, e.value)
-		}
-	}
-}
-
-// age ages one segment, as a round of its own.
-func (m *model) age(at uint64) {
-	s := m.table.segmentOf(at << 4)
-	for key := range m.want {
-		if use := m.uses[key]; Stale < use && use <= m.aging.lowered && m.table.segmentOf(m.hash([]byte(key))) == s {
-			m.uses[key]--
-		}
-	}
-	m.table.Age(position(at<<4), &m.aging)
-	m.aging.NextRound()
 }
 
 func (m *model) scanAll(count int) {
@@ -225,8 +200,7 @@ func (m *model) step(op byte, id, keys uint32, arg uint16) {
 	case op < 197:
 		m.table.Pack()
 	case op < 199:
-		m.evict(uint64(id)<<12, Order(arg%3))
-		m.age(uint64(id) << 12)
+		m.evict(uint64(id) << 12)
 	case op < 200:
 		if arg%32 == 0 {
 			m.table.Clear()

@@ -4,17 +4,15 @@ import "github.com/cellserver/cellserver/internal/invariants"
 
 // Find returns a pointer to key's value, or nil if the table does not have the key. Writing through the pointer
 // updates the entry. It is good until the key is deleted, or anything but Find and Delete changes the table.
-func (t *Table) Find(hash uint64, key []byte) *int64 { return t.FindAt(nil, hash, key) }
-
-// FindAt is Find for a caller who may know the key's place already; afterwards the caller does. A nil place is one that nobody knows.
-func (t *Table) FindAt(place *Place, hash uint64, key []byte) *int64 {
-	if e := t.EntryAt(place, hash, key); e.Exists() {
+func (t *Table) Find(hash uint64, key []byte) *int64 {
+	if e := t.EntryAt(nil, hash, key); e.Exists() {
 		return e.Value()
 	}
 	return nil
 }
 
-// EntryAt is FindAt for a caller who may also mark the entry's use.
+// EntryAt returns the key's entry, for a caller who may know the key's place already; afterwards the caller does. A nil place is
+// one that nobody knows.
 func (t *Table) EntryAt(place *Place, hash uint64, key []byte) Entry {
 	if place == nil {
 		place = new(Place)
@@ -31,16 +29,11 @@ func (t *Table) EntryAt(place *Place, hash uint64, key []byte) Entry {
 // Insert adds a key that Find did not find. It uses the slot of a dead entry (value <= now) if its probe meets one. If it
 // has to rebuild the key's segment, it first drops the segment's dead entries. It panics on a key longer than MaxKeyBytes.
 func (t *Table) Insert(hash uint64, key []byte, value, now int64) {
-	t.InsertAt(nil, hash, key, value, now)
+	t.InsertAt(nil, hash, key, value, now, 0)
 }
 
-// InsertAt is Insert for a caller who may know the key's place already.
-func (t *Table) InsertAt(place *Place, hash uint64, key []byte, value, now int64) {
-	t.InsertMarked(place, hash, key, value, now, Fresh)
-}
-
-// InsertMarked is InsertAt for an entry with that use.
-func (t *Table) InsertMarked(place *Place, hash uint64, key []byte, value, now int64, use Use) {
+// InsertAt is Insert for a caller who may know the key's place already, and gives the entry that use.
+func (t *Table) InsertAt(place *Place, hash uint64, key []byte, value, now int64, use Use) {
 	if len(key) > MaxKeyBytes {
 		panic("keyspace: Insert of a key longer than MaxKeyBytes")
 	}

@@ -67,7 +67,7 @@ func TestFreedMemoryLeavesWithoutASweep(t *testing.T) {
 		}
 		for i := 0; table.Len() > keys/2; i++ {
 			if isMaster {
-				cursor, _ = table.Evict(cursor, 0, Shuffled, func(uint64, []byte) {})
+				cursor, _ = table.Evict(cursor, 0, func(uint64, []byte, int64) {})
 			} else {
 				table.Delete(hasher.Sum(key(i)), key(i))
 				table.PackAt(hasher.Sum(key(i)))

@@ -6,7 +6,7 @@ import (
 )
 
 // A Place is where a lookup of a key begins: the key's segment and home group in a table, located once for all that a call
-// does with the key. FindAt and InsertAt check the Place they are given and locate it anew if it is zero, of another key,
+// does with the key. EntryAt and InsertAt check the Place they are given and locate it anew if it is zero, of another key,
 // or out of date after a rebuild; so any may be given.
 type Place struct {
 	table    *Table

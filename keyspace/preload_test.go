@@ -31,13 +31,13 @@ func TestPreload(t *testing.T) {
 		}
 		for i, place := range places {
 			key := appendKey(nil, uint64(i)*257)
-			value := table.FindAt(place, goodHash(key), key)
+			found := table.EntryAt(place, goodHash(key), key)
 			if uint64(i)*257 >= n {
-				if value != nil {
+				if found.Exists() {
 					t.Fatalf("key %d of %d is found", i*257, n)
 				}
-				table.InsertAt(place, goodHash(key), key, int64(i*257), never)
-			} else if value == nil || *value != int64(i*257) {
+				table.InsertAt(place, goodHash(key), key, int64(i*257), never, 0)
+			} else if !found.Exists() || *found.Value() != int64(i*257) {
 				t.Fatalf("key %d of %d is not found", i*257, n)
 			}
 		}
@@ -61,7 +61,7 @@ func TestPreloadOfOneGroup(t *testing.T) {
 		key := appendKey(nil, i)
 		place := preload.Add(table, sameHash(key), key)
 		preload.Run(int64(i))
-		table.InsertAt(place, sameHash(key), key, int64(i+5), int64(i))
+		table.InsertAt(place, sameHash(key), key, int64(i+5), int64(i), 0)
 	}
 	for i := uint64(46); i < 50; i++ {
 		key := appendKey(nil, i)
@@ -87,7 +87,7 @@ func TestPreloadedPlacesAfterChanges(t *testing.T) {
 				case op == 0:
 					table.Sweep(random.Uint64()>>groupBits<<groupBits, now, 500)
 				case table.Find(hash(key), key) == nil:
-					table.InsertAt(place, hash(key), key, now+random.Int64N(int64(keys)), now)
+					table.InsertAt(place, hash(key), key, now+random.Int64N(int64(keys)), now, 0)
 				case op < 20:
 					table.Delete(hash(key), key)
 				}
@@ -103,8 +103,8 @@ func TestPreloadedPlacesAfterChanges(t *testing.T) {
 				preload.Run(now)
 				for i, key := range batch {
 					change(nil, keyOf(random.IntN(keys)))
-					if got, want := table.FindAt(places[i], hash(key), key), table.Find(hash(key), key); got != want {
-						t.Fatalf("hash %d, %d keys: %s is at %p, and with its place at %p", seed, keys, key, want, got)
+					if got, want := table.EntryAt(places[i], hash(key), key), table.EntryAt(nil, hash(key), key); got != want {
+						t.Fatalf("hash %d, %d keys: %s is at %p/%d, and with its place at %p/%d", seed, keys, key, want.group, want.slot, got.group, got.slot)
 					}
 					change(places[i], key)
 				}

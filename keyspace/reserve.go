@@ -18,14 +18,9 @@ func (t *Table) Reserve(hashes []uint64) {
 // Reserve is Table.Reserve.
 func (s *Strings) Reserve(hashes []uint64) { s.table.Reserve(hashes) }
 
-// InsertReserved is a faster Insert for a segment that has room and no spare records, as after Reserve.
+// InsertReserved is a faster InsertAt for a segment that has room and no spare records, as after Reserve.
 // It does nothing and returns false for any other segment, and if the table has the key.
-func (t *Table) InsertReserved(hash uint64, key []byte, value int64) bool {
-	return t.InsertReservedMarked(hash, key, value, Fresh)
-}
-
-// InsertReservedMarked is InsertReserved for an entry with that use.
-func (t *Table) InsertReservedMarked(hash uint64, key []byte, value int64, use Use) bool {
+func (t *Table) InsertReserved(hash uint64, key []byte, value int64, use Use) bool {
 	s := t.segmentOf(hash)
 	if int(s.live) >= s.capacity() || s.arena.dead != s.arena.lost || len(key) > MaxKeyBytes ||
 		!s.arena.hasRoom(recordBytes(len(key))) {

@@ -49,19 +49,10 @@ func (s *Strings) Data(e StringEntry) []byte {
 	return e.segment.arena.data(e.group.record(e.slot), &s.scratch)
 }
 
-// Put gives a key that data and deadline. old is what Find returned for the key. It panics on a key
-// longer than MaxKeyBytes and on data longer than MaxDataBytes.
-func (s *Strings) Put(old StringEntry, hash uint64, key, data []byte, deadline, now int64) {
-	s.PutMarked(old, hash, key, data, deadline, now, old.Use(), false)
-}
-
-// PutPinned is Put for an entry that Evict must leave alone, until the next Put.
-func (s *Strings) PutPinned(old StringEntry, hash uint64, key, data []byte, deadline, now int64) {
-	s.PutMarked(old, hash, key, data, deadline, now, old.Use(), true)
-}
-
-// PutMarked is Put or PutPinned, and gives the entry that use.
-func (s *Strings) PutMarked(old StringEntry, hash uint64, key, data []byte, deadline, now int64, use Use, pin bool) {
+// Put gives a key that data, deadline and use. old is what Find returned for the key. With pin, Evict
+// leaves the entry alone until the next Put. Put panics on a key longer than MaxKeyBytes and on data
+// longer than MaxDataBytes.
+func (s *Strings) Put(old StringEntry, hash uint64, key, data []byte, deadline, now int64, use Use, pin bool) {
 	if len(key) > MaxKeyBytes || len(data) > MaxDataBytes {
 		panic("keyspace: Put of a key or of data that is too long")
 	}
@@ -170,24 +161,10 @@ func (s *Strings) Pack() { s.table.Pack() }
 // Random is Table.Random.
 func (s *Strings) Random(r uint64) (key []byte, deadline int64, ok bool) { return s.table.Random(r) }
 
-// Age is Table.Age, for the entries that Evict may remove.
-func (s *Strings) Age(cursor uint64, expiringOnly bool, aging *Aging) {
-	s.table.age(cursor, expiringOnly, aging)
-}
-
 // Evict is Table.Evict, but it removes no pinned entry, nor one whose deadline is Never if
 // expiringOnly is set. It leaves a segment alone that has no others.
-func (s *Strings) Evict(
-	cursor uint64, now int64, order Order, expiringOnly bool, evicted func(hash uint64, key []byte),
-) (next uint64, freedBytes int) {
-	return s.EvictEntries(cursor, now, order, expiringOnly, func(hash uint64, key []byte, _ int64) { evicted(hash, key) })
-}
-
-// EvictEntries is Evict for a caller who also wants the deadlines.
-func (s *Strings) EvictEntries(
-	cursor uint64, now int64, order Order, expiringOnly bool, evicted Evicted,
-) (next uint64, freedBytes int) {
-	return s.table.evict(cursor, now, order, expiringOnly, func(hash uint64, key []byte, deadline int64) {
+func (s *Strings) Evict(cursor uint64, now int64, expiringOnly bool, evicted Evicted) (next uint64, freedBytes int) {
+	return s.table.evict(cursor, now, expiringOnly, func(hash uint64, key []byte, deadline int64) {
 		s.count(deadline, -1)
 		evicted(hash, key, deadline)
 	})

@@ -37,11 +37,8 @@ func newStringsModel(t *testing.T) *stringsModel {
 
 func (m *stringsModel) put(key string, data []byte, deadline int64) {
 	k := []byte(key)
-	put := m.table.Put
-	if pins(string(data)) {
-		put = m.table.PutPinned
-	}
-	put(m.table.Find(goodHash(k), k), goodHash(k), k, data, deadline, m.now)
+	old := m.table.Find(goodHash(k), k)
+	m.table.Put(old, goodHash(k), k, data, deadline, m.now, old.Use(), pins(string(data)))
 	m.want[key] = stringValue{string(data), deadline}
 }
 
@@ -103,7 +100,7 @@ func TestStringsMatchModel(t *testing.T) {
 				m.table.GiveBack()
 			default:
 				expiringOnly := random.IntN(2) == 0
-				m.table.Evict(random.Uint64(), m.now, Order(random.IntN(2)), expiringOnly, func(_ uint64, key []byte) {
+				m.table.Evict(random.Uint64(), m.now, expiringOnly, func(_ uint64, key []byte, _ int64) {
 					if v := m.want[string(key)]; v.deadline == Never && expiringOnly || pins(v.data) {
 						t.Fatalf("%.20q must be spared and was evicted", key)
 					}
@@ -141,11 +138,11 @@ func TestGrowingDataKeepsUseAndWastesLittle(t *testing.T) {
 			m.put(string(name(i)), make([]byte, size), Never)
 		}
 		if size == 20 {
-			m.table.Find(goodHash(name(0)), name(0)).Mark(Favored)
+			m.table.Find(goodHash(name(0)), name(0)).Mark(uses - 1)
 		}
 	}
 	m.check()
-	if e := m.table.Find(goodHash(name(0)), name(0)); e.group.use(e.slot) != Favored {
+	if e := m.table.Find(goodHash(name(0)), name(0)); e.group.use(e.slot) != uses-1 {
 		t.Error("an entry lost its use when its data grew")
 	}
 	if got, least := m.table.UsedBytes()/keys, StringBytes(16, 84); got < least || got > least*6/5 {
@@ -173,7 +170,7 @@ func TestBothVisitsKeysOnceWhileTheyChangeTables(t *testing.T) {
 				hash := goodHash(key)
 				both.Table.Delete(hash, key)
 				if both.Strings.Delete(hash, key); random.IntN(100) < share {
-					both.Strings.Put(StringEntry{}, hash, key, key, 2, 0)
+					both.Strings.Put(StringEntry{}, hash, key, key, 2, 0, 0, false)
 				} else {
 					both.Table.Insert(hash, key, 1, 0)
 				}

@@ -1,18 +1,11 @@
 package keyspace
 
-// A Use is what the table remembers of how an entry was used lately, in two bits. Callers raise it
-// with Entry.Mark, Age lowers it, and Evict with the order StaleOnly removes the lowest.
+// A Use is two bits that the table keeps with each entry for its caller. Package engine records there
+// how much of its limit a key has spent, and Candidates.Evict selects entries by it.
 type Use uint8
 
-// The uses, from the first to be evicted to the last.
-const (
-	Stale   Use = iota // not used since it was aged
-	Fresh              // inserted lately, and not used again
-	Reused             // used again after its insertion
-	Favored            // used in a way that the caller values more
-
-	uses = iota
-)
+// uses is the number of different Uses.
+const uses = 1 << useBits
 
 // An Entry refers to a key's slot, for as long as a pointer from Find would. The zero Entry stands
 // for a missing key.
@@ -30,10 +23,10 @@ func (e Entry) Value() *int64 { return &e.group.values[uint(e.slot)%slotsPerGrou
 // Mark records the entry's latest use.
 func (e Entry) Mark(use Use) { e.group.setUse(e.slot, use) }
 
-// Use returns the entry's use, or Fresh if it does not exist.
+// Use returns the entry's use, or 0 if it does not exist.
 func (e Entry) Use() Use {
 	if !e.Exists() {
-		return Fresh
+		return 0
 	}
 	return e.group.use(e.slot)
 }
@@ -44,54 +37,3 @@ func (t *Table) VisitedUse() Use { return t.visited }
 
 // VisitedUse is Table.VisitedUse.
 func (s *Strings) VisitedUse() Use { return s.table.visited }
-
-// Aging lowers the uses of entries as far as needed to keep some of them Stale. Its caller visits
-// all segments of its tables in rounds. Each round counts the uses, and the counts decide what the
-// next round lowers, so a small table of busy keys does not age while a large one is flooded.
-//
-// The zero Aging is ready; its first round only counts.
-type Aging struct {
-	counted [uses]int // in this round, after lowering
-	lowered Use       // this round lowers each use up to this one by a step
-}
-
-// NextRound ends a round.
-//
-// Reused and Favored entries age only while they are over three quarters of all, so no number of
-// keys that are used once can push them out. Fresh entries age once they outnumber the Stale ones.
-// That gives a new key time for its second use, and leaves Evict a choice among the Stale.
-func (a *Aging) NextRound() {
-	protected := a.counted[Reused] + a.counted[Favored]
-	switch {
-	case protected > 3*(a.counted[Stale]+a.counted[Fresh]):
-		a.lowered = Favored
-	case a.counted[Fresh] > a.counted[Stale]:
-		a.lowered = Fresh
-	default:
-		a.lowered = Stale
-	}
-	a.counted = [uses]int{}
-}
-
-// Age visits the segment at a cursor of Evict for the current round.
-func (t *Table) Age(cursor uint64, aging *Aging) { t.age(cursor, false, aging) }
-
-func (t *Table) age(cursor uint64, expiringOnly bool, aging *Aging) {
-	s := t.segmentAt(cursor)
-	for _, block := range s.groups {
-		for i := range block {
-			g := &block[i]
-			for m := g.full(); m != 0; m = m.rest() {
-				if s.hasData && !t.mayEvict(s, g.record(m.first()), g.values[m.first()], expiringOnly) {
-					continue
-				}
-				use := g.use(m.first())
-				if Stale < use && use <= aging.lowered {
-					use--
-					g.setUse(m.first(), use)
-				}
-				aging.counted[use]++
-			}
-		}
-	}
-}

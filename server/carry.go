@@ -50,7 +50,7 @@ func (s *Server) carry(slots []cluster.Range, ship func(keys []topology.Key, str
 	var keys []topology.Key
 	var strings []topology.StringKey
 	bytes := 0
-	for piece, err := range s.shards.ValuesInSlots(numbers, s.betweenPasses) {
+	for piece, err := range s.shards.InSlots(numbers, s.betweenPasses) {
 		if err != nil {
 			return err
 		}
@@ -89,7 +89,7 @@ func (s *Server) warnOfLargeSlots(slots []int) error {
 		}
 	}
 	counts := make(map[int]int)
-	for piece, err := range s.shards.ValuesInSlots(slots, s.betweenPasses) {
+	for piece, err := range s.shards.InSlots(slots, s.betweenPasses) {
 		if err != nil {
 			return err
 		}
@@ -114,7 +114,7 @@ func (s *Server) release() {
 
 // forgetSlots deletes the keys of slots, as long as the latest map allows it.
 func (s *Server) forgetSlots(slots []int, may func(view *cluster.View, slot int) bool) error {
-	for piece, err := range s.shards.ValuesInSlots(slots, s.betweenPasses) {
+	for piece, err := range s.shards.InSlots(slots, s.betweenPasses) {
 		if err != nil {
 			return err
 		}
@@ -231,7 +231,7 @@ func (s *Server) vacates(number int) (empty bool) {
 	}
 	_ = s.betweenPasses(s.shards.OfSlot(number), func() { // if the server ends first, empty stays false
 		empty = true
-		s.shards.EachValueInSlot(number, func([]byte, engine.Value) bool {
+		s.shards.EachInSlot(number, func([]byte, engine.Value) bool {
 			empty = false
 			return false
 		})

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/engine/enginetest"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -48,7 +49,7 @@ func sameAsFollowers(t *testing.T, s *Server, followers []*engine.Engine) {
 	err := s.onEachShard(func(l *loop) {
 		l.shard.Engine().Advance(l.now)
 		followers[l.index].Advance(l.shard.Engine().Now())
-		found[l.index] = digests{l.shard.Engine().Digest(), followers[l.index].Digest()}
+		found[l.index] = digests{enginetest.Digest(l.shard.Engine()), enginetest.Digest(followers[l.index])}
 	})
 	if err != nil {
 		t.Fatal(err)

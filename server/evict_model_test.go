@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/engine/enginetest"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -176,7 +177,7 @@ func (m *evictionModel) watchOrExec() {
 func (m *evictionModel) compare() {
 	m.t.Helper()
 	held := make(map[string]int64)
-	m.shard.Engine().Each(0, func(key []byte, tatNanos int64) { held[string(key)] = tatNanos })
+	enginetest.Each(m.shard.Engine(), 0, func(key []byte, v engine.Value) { held[string(key)] = v.TATNanos })
 	if !maps.Equal(held, m.keys) || !maps.Equal(held, m.told) {
 		m.t.Fatalf("the shard holds %d keys, by the commands there are %d, by the effects %d", len(held), len(m.keys), len(m.told))
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/eviction"
-	"github.com/cellserver/cellserver/keyspace"
 )
 
 // This file chooses what to evict, and from which shard.
@@ -55,7 +54,7 @@ func (l *loop) evict(c *Config) bool {
 	s.beginWarmUp()
 	last := l.published.Census()
 	// Every shard takes part, even one that loses nothing, since the others go by its census.
-	hasCounted := evictionOrder(c) == keyspace.StaleOnly && e.TakeCensus(evictsExpiringOnly(c))
+	hasCounted := evictionOrder(c) == engine.ByShares && e.TakeCensus(evictsExpiringOnly(c))
 	if hasCounted {
 		l.weighShard()
 		if l.published.Census() != last {
@@ -83,14 +82,14 @@ func (l *loop) evictSome(c *Config) bool {
 			return false
 		}
 		e.EvictTickets()
-	case evictionOrder(c) == keyspace.StaleOnly:
+	case evictionOrder(c) == engine.ByShares:
 		return s.finishWarmUp(c) && e.EvictChosen(s.appendCensuses(make([]*eviction.Census, 0, 16), c))
 	case !s.hasEqualShare(c, l.evictableBytes(c), evictable):
 		return false
 	case evictsExpiringOnly(c):
-		e.EvictExpiring(keyspace.Shuffled)
+		e.EvictExpiring(engine.AtRandom)
 	default:
-		e.Evict(keyspace.Shuffled)
+		e.Evict(engine.AtRandom)
 	}
 	return true
 }
@@ -152,9 +151,9 @@ func (s *Server) unevictableMemory(c *Config) int64 {
 	return bytes
 }
 
-func evictionOrder(c *Config) keyspace.Order {
+func evictionOrder(c *Config) engine.Order {
 	if strings.HasSuffix(c.MaxMemoryPolicy, "-random") {
-		return keyspace.Shuffled
+		return engine.AtRandom
 	}
-	return keyspace.StaleOnly
+	return engine.ByShares
 }

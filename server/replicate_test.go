@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/engine/enginetest"
 	"github.com/cellserver/cellserver/internal/realredis"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
@@ -23,7 +24,7 @@ func digest(s *Server) (digest uint64) {
 		for _, i := range s.shards.All() {
 			e := s.shards.At(i).Engine()
 			e.Advance(s.clock.Now()) // an idle shard would count the keys that have died since its last call
-			digest ^= e.Digest()
+			digest ^= enginetest.Digest(e)
 		}
 	})
 	return digest

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/engine/enginetest"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/server/internal/process"
 )
@@ -154,7 +155,7 @@ func TestDigestInSteps(t *testing.T) {
 		}
 	}
 	s.rest()
-	want := fmt.Sprintf("+%040x\r\n", s.shard.Engine().Digest())
+	want := fmt.Sprintf("+%040x\r\n", enginetest.Digest(s.shard.Engine()))
 	if got := transport.got.String(); got != want+"+PONG\r\n" {
 		t.Errorf("the digest is %q, not %q", got, want)
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/engine/enginetest"
 	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/persistence"
@@ -15,7 +16,7 @@ import (
 func wantLevels(t *testing.T, l *Load, want map[string]eviction.Level) {
 	t.Helper()
 	got, e := map[string]eviction.Level{}, l.At(0).Engine()
-	e.EachValue(0, func(key []byte, v engine.Value) { got[string(key)] = e.VisitedLevel(0, v) })
+	enginetest.Each(e, 0, func(key []byte, v engine.Value) { got[string(key)] = e.VisitedLevel(0, v) })
 	if !maps.Equal(got, want) {
 		t.Errorf("levels %v, want %v", got, want)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/limitstate"
-	"github.com/cellserver/cellserver/keyspace"
 )
 
 // A Sink applies to a set what files or a master say. It is a persistence.Sink. The caller must have all shards.
@@ -57,7 +56,7 @@ func (l *Load) UsedBytes() (bytes int64) {
 }
 
 // EvictTo evicts loaded keys until the rest use at most that many bytes, or only spared ones are left.
-func (l *Load) EvictTo(bytes int64, order keyspace.Order) {
+func (l *Load) EvictTo(bytes int64, order engine.Order) {
 	l.evictTo(bytes, order, (*engine.Engine).Evict, func(e *engine.Engine) int {
 		spared, _ := e.SparedBytes()
 		return e.UsedBytes() - spared
@@ -65,7 +64,7 @@ func (l *Load) EvictTo(bytes int64, order keyspace.Order) {
 }
 
 // EvictExpiringTo is EvictTo among the keys that have an expiry.
-func (l *Load) EvictExpiringTo(bytes int64, order keyspace.Order) {
+func (l *Load) EvictExpiringTo(bytes int64, order engine.Order) {
 	l.evictTo(bytes, order, (*engine.Engine).EvictExpiring, func(e *engine.Engine) int {
 		_, spared := e.SparedBytes()
 		return e.UsedBytes() - spared
@@ -73,7 +72,7 @@ func (l *Load) EvictExpiringTo(bytes int64, order keyspace.Order) {
 }
 
 func (l *Load) evictTo(
-	bytes int64, order keyspace.Order, evict func(*engine.Engine, keyspace.Order) (int, bool), evictable func(*engine.Engine) int,
+	bytes int64, order engine.Order, evict func(*engine.Engine, engine.Order) (int, bool), evictable func(*engine.Engine) int,
 ) {
 	for more := l.UsedBytes() > bytes; more; { // eviction chooses among all keys
 		more = l.StoreStaged()

@@ -52,8 +52,8 @@ func TestKeysOfASlotAreFound(t *testing.T) {
 	counts, found := make([]int, 3), 0
 	for i := range slot.Count / 3 {
 		counts[set.OfSlot(i)]++
-		set.EachInSlot(i, func(key []byte, tatNanos int64) bool {
-			if slot.Of(key) != i || tatNanos < hour {
+		set.EachInSlot(i, func(key []byte, v engine.Value) bool {
+			if slot.Of(key) != i || v.TATNanos < hour {
 				t.Fatalf("slot %d has %s", i, key)
 			}
 			found++
@@ -81,20 +81,20 @@ func TestKeysOfASlotAreFound(t *testing.T) {
 	pieces, wanted := 0, []int{0, 1, 2, 700, slot.Count - 1, slot.Of([]byte("1"))}
 	for piece, err := range set.InSlots(wanted, func(_ int, look func()) error { look(); return nil }) {
 		for _, each := range piece {
-			if i := slot.Of(each.Key.Bytes); each.TATNanos < hour || err != nil || !slices.Contains(wanted, i) {
+			if i := slot.Of(each.Key.Bytes); each.Value.TATNanos < hour || err != nil || !slices.Contains(wanted, i) {
 				t.Fatalf("%s of slot %d: %v", each.Key.Bytes, i, err)
 			}
 			pieces++
 		}
 	}
 	for _, i := range wanted {
-		set.EachInSlot(i, func([]byte, int64) bool { pieces--; return true })
+		set.EachInSlot(i, func([]byte, engine.Value) bool { pieces--; return true })
 	}
 	if pieces != 0 {
 		t.Errorf("InSlots has returned %d keys too many", pieces)
 	}
 	visited := 0
-	set.EachInSlot(slot.Of([]byte("1")), func([]byte, int64) bool {
+	set.EachInSlot(slot.Of([]byte("1")), func([]byte, engine.Value) bool {
 		visited++
 		return false
 	})

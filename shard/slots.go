@@ -11,9 +11,9 @@ import (
 
 // This file finds the keys of a cluster's slots.
 
-// EachValueInSlot calls visit for the live keys of a slot until that returns false. The bytes of key
+// EachInSlot calls visit for the live keys of a slot until that returns false. The bytes of key
 // and value are good until visit returns. The caller must have the slot's shard.
-func (s *Set) EachValueInSlot(number int, visit func(key []byte, v engine.Value) bool) {
+func (s *Set) EachInSlot(number int, visit func(key []byte, v engine.Value) bool) {
 	e := s.shards[s.OfSlot(number)].Engine()
 	cursor, end := keyspace.CursorsOfSlot(number)
 	for goesOn := true; goesOn; goesOn = goesOn && cursor != 0 && cursor < end {
@@ -23,17 +23,6 @@ func (s *Set) EachValueInSlot(number int, visit func(key []byte, v engine.Value)
 			}
 		})
 	}
-}
-
-// EachInSlot is EachValueInSlot for the TATs alone.
-func (s *Set) EachInSlot(number int, visit func(key []byte, tatNanos int64) bool) {
-	s.EachValueInSlot(number, func(key []byte, v engine.Value) bool { return !v.IsTAT() || visit(key, v.TATNanos) })
-}
-
-// An Entry is a key with its TAT.
-type Entry struct {
-	Key      engine.Key
-	TATNanos int64
 }
 
 // A KeyValue is a key with its value, of either kind.
@@ -49,9 +38,9 @@ const (
 	copiedAtOnce = 256 << 10
 )
 
-// ValuesInSlots returns the live keys of slots, in pieces that are each of one shard. use calls look where the numbered shard may be used, and
+// InSlots returns the live keys of slots, in pieces that are each of one shard. use calls look where the numbered shard may be used, and
 // returns when that is done. Keys that are born meanwhile may be missing. A piece is good until the next one; its bytes stay good.
-func (s *Set) ValuesInSlots(slots []int, use func(shard int, look func()) error) iter.Seq2[[]KeyValue, error] {
+func (s *Set) InSlots(slots []int, use func(shard int, look func()) error) iter.Seq2[[]KeyValue, error] {
 	type region struct {
 		shard    int
 		from, to uint64
@@ -88,24 +77,6 @@ func (s *Set) ValuesInSlots(slots []int, use func(shard int, look func()) error)
 				if !yield(piece, err) || err != nil {
 					return
 				}
-			}
-		}
-	}
-}
-
-// InSlots is ValuesInSlots for the TATs alone.
-func (s *Set) InSlots(slots []int, use func(shard int, look func()) error) iter.Seq2[[]Entry, error] {
-	return func(yield func([]Entry, error) bool) {
-		var tats []Entry
-		for piece, err := range s.ValuesInSlots(slots, use) {
-			tats = tats[:0]
-			for _, each := range piece {
-				if each.Value.IsTAT() {
-					tats = append(tats, Entry{each.Key, each.Value.TATNanos})
-				}
-			}
-			if !yield(tats, err) {
-				return
 			}
 		}
 	}

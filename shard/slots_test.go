@@ -8,8 +8,8 @@ import (
 	"github.com/cellserver/cellserver/internal/slot"
 )
 
-// TestValuesInSlots: each key comes once, whatever its kind, and long values make for short pieces.
-func TestValuesInSlots(t *testing.T) {
+// TestInSlots: each key comes once, whatever its kind, and long values make for short pieces.
+func TestInSlots(t *testing.T) {
 	set, want := NewForSlots(2), map[string]int{}
 	var slots []int
 	for tag := range 40 {
@@ -26,20 +26,20 @@ func TestValuesInSlots(t *testing.T) {
 	}
 	use := func(_ int, look func()) error { look(); return nil }
 	found, tats := 0, 0
-	for piece, err := range set.ValuesInSlots(slots, use) {
+	for piece, err := range set.InSlots(slots, use) {
 		bytes := 0
 		for _, each := range piece {
 			if len(each.Value.Bytes) != want[string(each.Key.Bytes)] {
 				t.Fatalf("%s has %d bytes", each.Key.Bytes, len(each.Value.Bytes))
+			}
+			if each.Value.IsTAT() {
+				tats++
 			}
 			found, bytes = found+1, bytes+len(each.Value.Bytes)
 		}
 		if err != nil || bytes > 1<<20 {
 			t.Fatalf("a piece of %d bytes: %v", bytes, err)
 		}
-	}
-	for piece := range set.InSlots(slots, use) {
-		tats += len(piece)
 	}
 	if found != 800 || tats != 200 {
 		t.Errorf("%d keys and %d TATs, want 800 and 200", found, tats)

@@ -103,7 +103,7 @@ func (l *Load) store(e *staging.Entry) {
 	if e.IsString {
 		l.storeString(engine.Key{DB: e.DB, Hash: e.Hash, Bytes: e.Key}, e.Data, e.Deadline, e.Level)
 	} else {
-		l.shards[l.OfHash(e.Hash)].engine.StoreReservedLeveled(e.DB, e.Hash, e.Key, l.putBack(e.Key, e.Deadline), e.Level)
+		l.shards[l.OfHash(e.Hash)].engine.StoreReserved(e.DB, e.Hash, e.Key, l.putBack(e.Key, e.Deadline), e.Level)
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/slab"
-	"github.com/cellserver/cellserver/keyspace"
 )
 
 // Neither RESIZEDB, a slot's size nor entries that have expired make a load take memory, at any time.
@@ -71,7 +71,7 @@ func TestEvictionDuringAStagedLoad(t *testing.T) {
 	var peak int64
 	err := readStream(rdbOf(tatEntries("key:", 40_000, loadNanos+1e9)), l, func(int64) error {
 		peak = max(peak, l.UsedBytes())
-		l.EvictTo(limit, keyspace.SmallestFirst)
+		l.EvictTo(limit, engine.AtRandom)
 		return nil
 	})
 	if err != nil || peak <= limit || peak > limit*3/2 || l.UsedBytes() > limit || l.Len(0) < 8000 {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/engine/enginetest"
 	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/internal/vfs/vfstest"
@@ -72,7 +73,7 @@ func TestBatchesLoadLikeSingleRecords(t *testing.T) {
 			keys := map[string]string{}
 			for _, s := range l.shards {
 				for db := range 2 {
-					s.engine.EachValue(db, func(key []byte, v engine.Value) {
+					enginetest.Each(s.engine, db, func(key []byte, v engine.Value) {
 						keys[fmt.Sprint(db, string(key))] = fmt.Sprint(v, s.engine.VisitedLevel(db, v))
 					})
 				}

@@ -13,19 +13,15 @@ const (
 
 // Suffixes is a set of the suffixes of counters and bans. The zero Suffixes is empty.
 type Suffixes struct {
-	has        map[string]bool
-	byPolicy   map[string][]string
-	incomplete bool
-	hasEmpty   bool
-	zones      map[string]bool
-	newZones   []string
+	has      map[string]bool
+	byPolicy map[string][]string
+	hasEmpty bool
+	zones    map[string]bool
+	newZones []string
 
 	doubted map[string]bool // what the review has not seen in use yet; nil: there is no review
 	kept    int             // suffixes after the last review
 }
-
-// AddKey is Offer without its result.
-func (s *Suffixes) AddKey(key []byte) { s.Offer(key) }
 
 // Offer adds the suffix of a counter or a ban, if there is room. It returns true if there is none, so
 // that the caller must remember the key in another way. For most other keys it costs one comparison.
@@ -53,7 +49,6 @@ func (s *Suffixes) offer(key []byte) (isLeftOut bool) {
 		return false
 	}
 	s.addZone(zoneOf(string(suffix)))
-	s.incomplete = true
 	return true
 }
 
@@ -77,7 +72,7 @@ func (s *Suffixes) Add(suffix string) {
 
 // AddAll adds those of another set.
 func (s *Suffixes) AddAll(other *Suffixes) {
-	s.incomplete, s.hasEmpty = s.incomplete || other.incomplete, s.hasEmpty || other.hasEmpty
+	s.hasEmpty = s.hasEmpty || other.hasEmpty
 	other.Each("", s.Add)
 	for name := range other.zones {
 		s.addZone(name)
@@ -97,9 +92,6 @@ func (s *Suffixes) Each(policy string, visit func(suffix string)) {
 	}
 }
 
-// HasSeenAssignments reports whether AddKey was given a key without a suffix, which is where an
+// HasSeenAssignments reports whether Offer was given a key without a suffix, which is where an
 // identity's assignments are.
 func (s *Suffixes) HasSeenAssignments() bool { return s.hasEmpty }
-
-// IsIncomplete reports whether Offer has left a suffix out.
-func (s *Suffixes) IsIncomplete() bool { return s.incomplete }

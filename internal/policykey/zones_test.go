@@ -12,7 +12,7 @@ func TestZonesAreNotedOnceEvenInAFullSet(t *testing.T) {
 		s.Add(fmt.Sprintf(":api:hour:w/%ds", i))
 	}
 	for _, shape := range []string{"w/month:15", "w/day", "w/day@Asia/Tokyo", "w/month@Asia/Tokyo", "5/1m", "s/1h"} {
-		s.AddKey([]byte("cl:{a}:api:x:" + shape))
+		s.Offer([]byte("cl:{a}:api:x:" + shape))
 	}
 	copied.AddAll(&s)
 	for _, set := range []*Suffixes{&s, &copied} {

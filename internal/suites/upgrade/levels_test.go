@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/engine/enginetest"
 	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/persistence"
@@ -48,6 +49,6 @@ func levelsInSnapshot(t *testing.T, path string) map[string]eviction.Level {
 	_, _, err = persistence.ReadRDB(bytes.NewReader(file), persistence.RDBOptions{Databases: 1}, load)
 	check(t, err)
 	levels, e := map[string]eviction.Level{}, load.At(0).Engine()
-	e.EachValue(0, func(key []byte, v engine.Value) { levels[string(key)] = e.VisitedLevel(0, v) })
+	enginetest.Each(e, 0, func(key []byte, v engine.Value) { levels[string(key)] = e.VisitedLevel(0, v) })
 	return levels
 }

@@ -158,7 +158,7 @@ func (t *Table) grew(key []byte, limit *gcra.Limit) {
 // evict does one step of eviction, and reports whether keys are left. The engine's two tables cannot
 // use each other's free blocks, so what one loses must go back to the system as the other grows.
 func (t *Table) evict() (more bool) {
-	freed, more := t.engine.Evict(keyspace.StaleOnly)
+	freed, more := t.engine.Evict(engine.ByShares)
 	if freed > 0 && t.hasStrings {
 		t.engine.Sweep(false)
 	}

@@ -77,7 +77,7 @@ func DefineUsers(store *acl.Store, c *config.Config, lines []config.Line) error 
 	for i, line := range lines {
 		definitions[i] = acl.Definition{Name: line.Words[1], Words: line.Words[2:]}
 	}
-	if defined, err := store.DefineAll(definitions); err != nil {
+	if defined, err := store.Define(definitions); err != nil {
 		return fmt.Errorf("%s: %w", lines[defined].Source, err)
 	}
 	// Package acl spares a line that a server may have written. But CONFIG REWRITE writes only the main file.

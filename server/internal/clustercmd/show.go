@@ -133,7 +133,7 @@ func (c Call) keysInSlot(slot, most int) (keys []string) {
 		if most == 0 {
 			return
 		}
-		shards.EachValueInSlot(slot, func(key []byte, _ engine.Value) bool {
+		shards.EachInSlot(slot, func(key []byte, _ engine.Value) bool {
 			keys = append(keys, string(key))
 			return len(keys) != most
 		})

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cellserver/cellserver/command"
 	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/keyspace"
+	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/notify"
 	"github.com/cellserver/cellserver/server/internal/unittest"
@@ -112,7 +112,7 @@ func TestNoTouch(t *testing.T) {
 			e.Store(f.Shards.Key(0, fmt.Append(nil, "{k}", i)), now+90e9+int64(i))
 			for e.Len(0) > 5000 {
 				f.reply(unittest.Words(strings.Replace(row.command, " k", " {k}", 1)))
-				e.Evict(keyspace.StaleOnly)
+				e.Evict(engine.ByShares)
 			}
 		}
 		if e.Live(key) != row.isUsed {

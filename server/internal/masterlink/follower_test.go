@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/engine/enginetest"
 	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/persistence"
@@ -218,7 +220,7 @@ func (f *fixture) wantKeys(want ...string) {
 	var got []string
 	for _, i := range f.Shards.All() {
 		for db := range f.Config().Databases {
-			f.Shards.At(i).Engine().Each(db, func(key []byte, _ int64) { got = append(got, fmt.Sprintf("%d:%s", db, key)) })
+			enginetest.Each(f.Shards.At(i).Engine(), db, func(key []byte, _ engine.Value) { got = append(got, fmt.Sprintf("%d:%s", db, key)) })
 		}
 	}
 	if slices.Sort(got); !slices.Equal(got, want) {

@@ -34,7 +34,7 @@ func (g *Migrator) IsHere(key engine.Key) bool {
 		})
 	}
 	if owner, ok := policy.OwnerOf(key.Bytes); ok && !found {
-		g.Shards.EachValueInSlot(slot.Of(key.Bytes), func(other []byte, _ engine.Value) bool {
+		g.Shards.EachInSlot(slot.Of(key.Bytes), func(other []byte, _ engine.Value) bool {
 			theirs, ok := policy.OwnerOf(other)
 			found = ok && theirs == owner
 			return !found
@@ -55,7 +55,7 @@ func (g *Migrator) keysOfIdentities(names [][]byte) map[string][][]byte {
 	if len(keys) == 0 {
 		return nil
 	}
-	g.Shards.EachValueInSlot(slot.Of(names[0]), func(key []byte, _ engine.Value) bool {
+	g.Shards.EachInSlot(slot.Of(names[0]), func(key []byte, _ engine.Value) bool {
 		if unit := string(unitOf(key)); keys[unit] != nil {
 			keys[unit] = append(keys[unit], bytes.Clone(key))
 		}

@@ -7,7 +7,6 @@ import (
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 	"github.com/cellserver/cellserver/shard"
 )
@@ -67,7 +66,7 @@ func (f *fixture) churn() {
 	e.Store(f.key("a"), e.Now()+1e9)
 	e.Store(f.key("a"), e.Now()+2e9)
 	for more := true; more; {
-		_, more = e.Evict(keyspace.SmallestFirst)
+		_, more = e.Evict(engine.AtRandom)
 	}
 	e.Store(f.key("b"), e.Now()+1e9)
 	e.Delete(f.key("b"))

@@ -35,10 +35,8 @@ func load(t *testing.T, content files) (*fixture, error) {
 	var err error
 	f.Dir, err = Load(f.config, users, log, func(c *config.Config) error {
 		users.SetDefaultPassword(c.RequirePass)
-		if err := users.Define("open", []string{"on", "nopass"}); err != nil {
-			return err
-		}
-		return users.Define("node", []string{"on"})
+		_, err := users.Define([]acl.Definition{{Name: "open", Words: []string{"on", "nopass"}}, {Name: "node", Words: []string{"on"}}})
+		return err
 	})
 	return f, err
 }

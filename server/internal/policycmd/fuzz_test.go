@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/engine/enginetest"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/shard"
@@ -28,7 +29,7 @@ func FuzzTriples(f *testing.F) {
 	}
 	digest := func() (sum uint64) {
 		for _, i := range s.shards.All() {
-			sum ^= s.shards.At(i).Engine().Digest()
+			sum ^= enginetest.Digest(s.shards.At(i).Engine())
 		}
 		return sum
 	}
@@ -36,7 +37,10 @@ func FuzzTriples(f *testing.F) {
 		s.shards.Flush(0)
 		s.do("reserve", "t", "9000", "x", "a", "3", "x", "s", "1", "{x}k", "4/1m log", "2")
 		e := s.shards.At(s.shards.OfKey([]byte("x"))).Engine()
-		e.EachTicket(0, slot.Of([]byte("x")), func(name []byte, value engine.Value) {
+		enginetest.Each(e, 0, func(name []byte, value engine.Value) {
+			if !slot.IsTicket(name) {
+				return
+			}
 			key, v = s.shards.Key(0, []byte(string(name))), value.Clone()
 		})
 		return key, v

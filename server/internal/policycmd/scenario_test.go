@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/engine/enginetest"
 	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/unittest"
@@ -208,7 +209,7 @@ func (s *scenario) scan(filter []string) (ids []string) {
 
 func (s *scenario) keys() (keys []string) {
 	for _, i := range s.shards.All() {
-		s.shards.At(i).Engine().EachValue(0, func(key []byte, v engine.Value) {
+		enginetest.Each(s.shards.At(i).Engine(), 0, func(key []byte, v engine.Value) {
 			name := string(key)
 			if isTicket := len(key) == 24 && key[7] == '}' && key[8] != ':'; isTicket && v.IsTAT() {
 				name += " (settled)"

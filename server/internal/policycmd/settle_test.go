@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/engine/enginetest"
 	"github.com/cellserver/cellserver/internal/limitstate"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/shard"
@@ -19,7 +20,10 @@ func TestEarlierTicketChargesAShadowWindowItsCost(t *testing.T) {
 		var key []byte
 		var value engine.Value
 		e := s.shards.At(0).Engine()
-		e.EachTicket(0, slot.Of([]byte("acme")), func(stored []byte, v engine.Value) {
+		enginetest.Each(e, 0, func(stored []byte, v engine.Value) {
+			if !slot.IsTicket(stored) {
+				return
+			}
 			var r limitstate.Record
 			if err := r.Decode(v.Bytes); err != nil {
 				t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/engine/enginetest"
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/notation"
 	"github.com/cellserver/cellserver/internal/respclient"
@@ -261,7 +262,7 @@ func (m *crashModel) compareSlack(old *shard.Set) {
 		}
 	}
 	for _, i := range old.All() {
-		old.At(i).Engine().EachValue(0, func(name []byte, was engine.Value) {
+		enginetest.Each(old.At(i).Engine(), 0, func(name []byte, was engine.Value) {
 			key := m.Shards.Key(0, name)
 			is, _ := m.Shards.EngineOf(key).PeekValue(key)
 			if bytes.HasPrefix(name, []byte("cl:")) && !bytes.Contains(name, []byte(":api:")) && !reflect.DeepEqual(was, is) {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/engine/enginetest"
 	"github.com/cellserver/cellserver/internal/revision"
 	"github.com/cellserver/cellserver/internal/vfs/vfstest"
 	"github.com/cellserver/cellserver/persistence"
@@ -116,8 +118,8 @@ func (f *fixture) wantKeys(want string) {
 	var keys []string
 	for _, i := range f.Shards.All() {
 		for db := range f.Config().Databases {
-			f.Shards.At(i).Engine().Each(db, func(key []byte, tatNanos int64) {
-				keys = append(keys, fmt.Sprintf("%d:%s=%v", db, key, time.Duration(tatNanos-f.Clock.Now())))
+			enginetest.Each(f.Shards.At(i).Engine(), db, func(key []byte, v engine.Value) {
+				keys = append(keys, fmt.Sprintf("%d:%s=%v", db, key, time.Duration(v.TATNanos-f.Clock.Now())))
 			})
 		}
 	}
