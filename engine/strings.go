@@ -124,9 +124,7 @@ func (e *Engine) storeString(
 	}
 	e.stats.Changes++
 	e.hasAdded, e.level = !wasLive, level
-	for _, sink := range sinks {
-		sink.SetString(key.DB, key.Hash, key.Bytes, value, expiryMillis)
-	}
+	sinks.SetString(key.DB, key.Hash, key.Bytes, value, expiryMillis)
 }
 
 // dropString removes the key's entry from the string table, tells nobody, and reports whether it

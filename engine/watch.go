@@ -69,7 +69,7 @@ func (e *Engine) Unwatch(w *Watch) {
 	}
 }
 
-// Watched returns how many keys are watched.
+// Watched returns how many keys are watched. Only tests ask, to see that no watch outlives its client.
 func (e *Engine) Watched() int {
 	if e.watches == nil {
 		return 0

@@ -67,7 +67,7 @@ func (h *Handshakes) SetMaxBytes(bytes int64) {
 	h.MaxBytes = bytes
 }
 
-// UnderWay returns the number of handshakes in progress.
+// UnderWay returns the number of handshakes in progress. Only tests ask, to wait for them.
 func (h *Handshakes) UnderWay() int { return int(h.underWay.Load()) }
 
 // reserve sets memory aside, and returns false if that would exceed MaxBytes. One usual handshake

@@ -102,7 +102,7 @@ func (s *Server) applyTLS(next *Config) error {
 	if next.TLSPort == 0 {
 		return nil
 	}
-	return s.refuseTLS(s.ReloadTLS(peer.TLSOptions(next)))
+	return s.refuseTLS(s.reloadTLS(peer.TLSOptions(next)))
 }
 
 // refuseTLS logs why TLS cannot be configured, and returns Redis's error for the client; nil for nil.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/server/internal/peer"
 )
@@ -29,7 +30,7 @@ func (a *authority) signFor(name string, usage x509.ExtKeyUsage) {
 }
 
 // separateCertificates returns options whose server certificate is refused from a client.
-func separateCertificates(t *testing.T) (*authority, TLSOptions) {
+func separateCertificates(t *testing.T) (*authority, config.TLSOptions) {
 	a := newAuthority(t)
 	a.signFor("server", x509.ExtKeyUsageServerAuth)
 	a.signFor("client", x509.ExtKeyUsageClientAuth)

@@ -107,7 +107,7 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 	s.boundMemory(&config, m.memory.Limit())
 	s.settings.Store(&config)
 	s.store.ApplySkipping()
-	listeners, err := listen.Open(m.network, &config, log, func() error { return s.ReloadTLS(peer.TLSOptions(&config)) })
+	listeners, err := listen.Open(m.network, &config, log, func() error { return s.reloadTLS(peer.TLSOptions(&config)) })
 	if err != nil {
 		return nil, err
 	}

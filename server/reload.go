@@ -8,12 +8,9 @@ import (
 	"github.com/cellserver/cellserver/server/internal/process"
 )
 
-// TLSOptions are the tls- directives, with Redis's meanings.
-type TLSOptions = config.TLSOptions
-
-// ReloadTLS reads the certificates again. Existing connections continue; new ones use the new certificates. If it returns an
+// reloadTLS reads the certificates again. Existing connections continue; new ones use the new certificates. If it returns an
 // error, nothing has changed.
-func (s *Server) ReloadTLS(options TLSOptions) error {
+func (s *Server) reloadTLS(options config.TLSOptions) error {
 	config, err := s.renewal.Load(&options)
 	if err == nil {
 		s.tls.Store(config)
@@ -71,7 +68,7 @@ func (s *Server) reloadCertificates() {
 	if config.TLSPort == 0 {
 		return
 	}
-	if err := s.ReloadTLS(peer.TLSOptions(config)); err != nil {
+	if err := s.reloadTLS(peer.TLSOptions(config)); err != nil {
 		s.log.Warning(kept, err)
 		return
 	}

@@ -7,11 +7,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/server/internal/relay"
 )
 
-func withTLSPorts(t *testing.T, options TLSOptions) func(*Config) {
+func withTLSPorts(t *testing.T, options config.TLSOptions) func(*Config) {
 	return func(c *Config) {
 		c.StandalonePort, c.TLSStandalonePort, c.TLSPort, c.TLS = testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t), options
 	}

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
 	"github.com/cellserver/cellserver/server/internal/peer"
 )
@@ -78,8 +79,8 @@ func (a *authority) write(name, kind string, der []byte) {
 }
 
 // options are for a server with the certificate of that name.
-func (a *authority) options(name, authClients string) TLSOptions {
-	return TLSOptions{CertFile: a.file(name + ".crt"), KeyFile: a.file(name + ".key"), CACertFile: a.file("ca.crt"), AuthClients: authClients}
+func (a *authority) options(name, authClients string) config.TLSOptions {
+	return config.TLSOptions{CertFile: a.file(name + ".crt"), KeyFile: a.file(name + ".key"), CACertFile: a.file("ca.crt"), AuthClients: authClients}
 }
 
 // dialTLS connects, with a client certificate where one is named, and returns the handshake's or the first ping's error.
@@ -104,7 +105,7 @@ func (a *authority) dialTLS(s *Server, clientCert string, maxVersion uint16) (*c
 	return c, tc, err
 }
 
-func startTLS(t *testing.T, configure func(*Config), options TLSOptions) *Server {
+func startTLS(t *testing.T, configure func(*Config), options config.TLSOptions) *Server {
 	return startServer(t, func(c *Config) {
 		if configure != nil {
 			configure(c)
@@ -236,11 +237,11 @@ func TestTLSReload(t *testing.T) {
 		return c
 	}
 	before := names("old")
-	if err := s.ReloadTLS(a.options("nosuch", "no")); err == nil {
+	if err := s.reloadTLS(a.options("nosuch", "no")); err == nil {
 		t.Error("no error for a missing file")
 	}
 	names("old")
-	if err := s.ReloadTLS(a.options("new", "no")); err != nil {
+	if err := s.reloadTLS(a.options("new", "no")); err != nil {
 		t.Error(err)
 	}
 	names("new")
@@ -255,16 +256,16 @@ func TestTLSOptionsThatCannotBe(t *testing.T) {
 	a.sign("server", a.cert)
 	good := a.options("server", "yes")
 	for _, test := range []struct {
-		spoil func(o *TLSOptions)
+		spoil func(o *config.TLSOptions)
 		want  string
 	}{
-		{func(o *TLSOptions) { o.CertFile = "" }, "tls-cert-file"},
-		{func(o *TLSOptions) { o.KeyFile = "" }, "tls-key-file"},
-		{func(o *TLSOptions) { o.KeyFile = a.file("ca.key") }, "tls-key-file"},
-		{func(o *TLSOptions) { o.CACertFile = "" }, "tls-ca-cert"},
-		{func(o *TLSOptions) { o.CACertFile = a.file("server.key") }, "no certificate"},
-		{func(o *TLSOptions) { o.Protocols = "TLSv1.1" }, "tls-protocols"},
-		{func(o *TLSOptions) { o.Ciphers = "RC4" }, "tls-ciphers"},
+		{func(o *config.TLSOptions) { o.CertFile = "" }, "tls-cert-file"},
+		{func(o *config.TLSOptions) { o.KeyFile = "" }, "tls-key-file"},
+		{func(o *config.TLSOptions) { o.KeyFile = a.file("ca.key") }, "tls-key-file"},
+		{func(o *config.TLSOptions) { o.CACertFile = "" }, "tls-ca-cert"},
+		{func(o *config.TLSOptions) { o.CACertFile = a.file("server.key") }, "no certificate"},
+		{func(o *config.TLSOptions) { o.Protocols = "TLSv1.1" }, "tls-protocols"},
+		{func(o *config.TLSOptions) { o.Ciphers = "RC4" }, "tls-ciphers"},
 	} {
 		options := good
 		test.spoil(&options)

@@ -155,13 +155,6 @@ func (s *Sink) Store(db int, bytes []byte, tatNanos int64) {
 	e.StoreLeveled(key, s.putBack(bytes, tatNanos), s.level)
 }
 
-// Lookup returns the TAT of a live key.
-func (s *Sink) Lookup(db int, bytes []byte) (tatNanos int64, found bool) {
-	e, key := s.find(db, bytes)
-	tatNanos, found = e.Get(key)
-	return tatNanos + s.PutBackNanos, found
-}
-
 // KeepsString reports whether a value that is not a TAT is kept.
 func (s *Sink) KeepsString(value []byte) bool {
 	return !s.LimitsOnly || limitstate.KindOf(value) != limitstate.None

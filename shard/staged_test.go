@@ -98,7 +98,7 @@ func TestStagedLoadEqualsDirectLoad(t *testing.T) {
 			t.Errorf("%s: %d changes, want %d", name, staged.ExactChanges(), direct.ExactChanges())
 		}
 		staged.Store(0, []byte("later"), 2*loadNanos-1e18)
-		if _, found := staged.Lookup(0, []byte("later")); !found {
+		if key := staged.Key(0, []byte("later")); !staged.EngineOf(key).Live(key) {
 			t.Errorf("%s: a key after the file is held back", name)
 		}
 		staged.Discard()

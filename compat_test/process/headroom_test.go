@@ -73,7 +73,7 @@ func TestSyncStaysWithinItsContainer(t *testing.T) {
 	n, file := harness.StartSingleStore(t, withPlans(t)...)[0], harness.ManyCustomers(2000, "pro")
 	run := func(group fakeGroup, file string) error {
 		connect := func() (rueidis.Client, error) { return connectTo(n) }
-		return plansync.Sync{Root: group, Connect: connect, Out: io.Discard, Errors: io.Discard}.Run([]byte(file))
+		return plansync.Sync{Root: group, Connect: connect, Out: io.Discard, Errors: io.Discard}.Run(strings.NewReader(file))
 	}
 	// The error counts the whole file, and its advice works.
 	crowded := fakeGroup{64, 2, always(56)}

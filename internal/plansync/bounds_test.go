@@ -47,7 +47,7 @@ func TestFaultEndsAnEndlessFile(t *testing.T) {
 		{"", "\x00", "is neither UTF-8 nor UTF-16"},
 	} {
 		var faults strings.Builder
-		err := Sync{Errors: &faults}.RunFrom(io.MultiReader(strings.NewReader(c.start), &repeating{text: c.again}))
+		err := Sync{Errors: &faults}.Run(io.MultiReader(strings.NewReader(c.start), &repeating{text: c.again}))
 		if err == nil || !strings.Contains(faults.String(), c.want) {
 			t.Errorf("%q, then %q: got %v and %.200q, want %s", c.start, c.again, err, faults.String(), c.want)
 		}

@@ -37,7 +37,7 @@ func TestDecodingAcrossReads(t *testing.T) {
 
 func TestFailedReadIsNoEndOfFile(t *testing.T) {
 	file := io.MultiReader(strings.NewReader(plain), iotest.ErrReader(io.ErrClosedPipe))
-	if err := (Sync{}).RunFrom(file); err != io.ErrClosedPipe {
+	if err := (Sync{}).Run(file); err != io.ErrClosedPipe {
 		t.Errorf("got %v", err)
 	}
 }

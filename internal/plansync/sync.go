@@ -1,7 +1,6 @@
 package plansync
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -30,11 +29,9 @@ type Sync struct {
 	Root fs.FS
 }
 
-// Run makes the server match the content of a file. It fails if the server refuses any customer, or cannot save.
-func (s Sync) Run(content []byte) error { return s.RunFrom(bytes.NewReader(content)) }
-
-// RunFrom is Run for a file that is not in memory. It keeps only the cells that it uses.
-func (s Sync) RunFrom(content io.Reader) error {
+// Run makes the server match the content of a file, of which it keeps only the cells that it uses. It fails
+// if the server refuses any customer, or cannot save.
+func (s Sync) Run(content io.Reader) error {
 	file, g := &source{file: content}, newGuard(s.Root)
 	t, err := readTable(file, s.Columns, g)
 	if file.failure() != nil {

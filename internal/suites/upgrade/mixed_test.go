@@ -113,11 +113,11 @@ func TestSyncWithOldServer(t *testing.T) {
 		return storeconn.Open("redis://127.0.0.1:"+old.port, "", nil)
 	}}
 	const file = "id,plan,cycle\nacme,pro,\nleft,,\n"
-	if err := sync.Run([]byte(file + "late,pro,15\n")); !strings.Contains(fmt.Sprint(err), "upgrade all nodes") {
+	if err := sync.Run(strings.NewReader(file + "late,pro,15\n")); !strings.Contains(fmt.Sprint(err), "upgrade all nodes") {
 		t.Errorf("a cycle: %v", err)
 	}
 	old.wantCheck("acme", "api 0", "allowed, 100 of 100/month")
-	check(t, sync.Run([]byte(file)))
+	check(t, sync.Run(strings.NewReader(file)))
 	old.wantCheck("acme", "api 0", "allowed, 200 of 200/month")
 }
 

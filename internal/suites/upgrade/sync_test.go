@@ -49,7 +49,7 @@ func TestSyncReadsFilesAsBefore(t *testing.T) {
 		var got, faults strings.Builder
 		sync := syncTo(old, &got, &faults)
 		sync.DryRun = true
-		if err := errors.Join(oldErr, sync.Run([]byte(file))); err != nil ||
+		if err := errors.Join(oldErr, sync.Run(strings.NewReader(file))); err != nil ||
 			!slices.Equal(changeOrSummary.FindAllString(got.String(), -1), changeOrSummary.FindAllString(string(want), -1)) {
 			t.Errorf("%q: %v\n%s%swant\n%s", file, err, &got, &faults, want)
 		}
@@ -64,11 +64,11 @@ func TestSyncWithServerThatLacksLasting(t *testing.T) {
 	var refusals strings.Builder
 	sync := syncTo(old, io.Discard, &refusals)
 	const want = `line 2: "a", "b" were refused: plan: the server is too old to remove only a lasting plan: upgrade all nodes, and sync again` + "\n"
-	if err := sync.Run([]byte("id,plan\na,\nb,\nc,pro\n")); err == nil || refusals.String() != want {
+	if err := sync.Run(strings.NewReader("id,plan\na,\nb,\nc,pro\n")); err == nil || refusals.String() != want {
 		t.Errorf("%v: %s", err, &refusals)
 	}
 	for _, id := range []string{"a", "b", "c"} {
 		old.wantCheck(id, "api 0", "allowed, 200 of 200/month")
 	}
-	check(t, sync.Run([]byte("id,plan\nfree,\nc,pro\n")))
+	check(t, sync.Run(strings.NewReader("id,plan\nfree,\nc,pro\n")))
 }

@@ -120,7 +120,7 @@ func TestAOFKeepsTheOldKeys(t *testing.T) {
 	}
 	for restarted.StoreStaged() {
 	}
-	if _, found := restarted.Lookup(0, []byte("old")); !found {
+	if key := restarted.Key(0, []byte("old")); !restarted.EngineOf(key).Live(key) {
 		t.Error("the AOF has lost the old key")
 	}
 }

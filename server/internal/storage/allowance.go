@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"sync"
 	"time"
 
 	"github.com/cellserver/cellserver/config"
@@ -31,13 +30,8 @@ const (
 
 // choosesRewrites reports whether the configuration leaves it to the server when to rewrite.
 func choosesRewrites(c *config.Config) bool {
-	usual := defaults()
-	return !c.Given("auto-aof-rewrite-percentage") && c.AutoAOFRewritePercentage == usual.AutoAOFRewritePercentage &&
-		!c.Given("auto-aof-rewrite-min-size") && c.AutoAOFRewriteMinSize == usual.AutoAOFRewriteMinSize
+	return !c.Given("auto-aof-rewrite-percentage") && !c.Given("auto-aof-rewrite-min-size")
 }
-
-// defaults tell which fields a program that embeds the server has changed.
-var defaults = sync.OnceValue(config.Default)
 
 // allowance returns the size of the AOF up to which a rewrite need not hurry.
 func (s *Store) allowance(aof *persistence.Log) int64 {

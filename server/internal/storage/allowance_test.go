@@ -63,13 +63,6 @@ func TestAllowance(t *testing.T) {
 			check("after a limit was lowered", 0)
 		})
 	}
-	synctest.Test(t, func(t *testing.T) {
-		f, _ := startRoomy(t)
-		f.Config().AutoAOFRewritePercentage = 50
-		if got := f.allowance(f.AOF()); got != 0 {
-			t.Errorf("%d bytes, although a program has set the percentage", got)
-		}
-	})
 }
 
 func TestRewriteIsPostponed(t *testing.T) {

@@ -55,7 +55,7 @@ func (f *fixture) wantLetters(want string) {
 	f.t.Helper()
 	got := ""
 	for _, key := range []byte("abcd") {
-		if _, found := (&shard.Sink{Set: f.Shards}).Lookup(0, []byte{key}); found {
+		if k := f.Shards.Key(0, []byte{key}); f.Shards.EngineOf(k).Live(k) {
 			got += string(key)
 		}
 	}

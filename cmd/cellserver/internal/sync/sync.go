@@ -57,5 +57,5 @@ func run(call *cli.Call) error {
 	defer file.Close()
 	debug.SetGCPercent(plansync.GCPercent)
 	s.Connect, s.Root = server.Connect, os.DirFS("/")
-	return s.RunFrom(file)
+	return s.Run(file)
 }

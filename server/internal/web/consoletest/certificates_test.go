@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/server"
 )
 
 // writeCertificate writes path.crt and path.key, self-signed and for loopback, and returns the former.
@@ -50,7 +50,7 @@ func withSeparateCertificates(t *testing.T) func(*Config) {
 		writeCertificate(t, file("client"), x509.ExtKeyUsageClientAuth)
 	replaceFile(t, file("ca.crt"), trusted)
 	return func(c *Config) {
-		c.TLSPort, c.TLS = testenv.FreePort(t), server.TLSOptions{
+		c.TLSPort, c.TLS = testenv.FreePort(t), config.TLSOptions{
 			CertFile: file("server.crt"), KeyFile: file("server.key"),
 			ClientCertFile: file("client.crt"), ClientKeyFile: file("client.key"),
 			CACertFile: file("ca.crt"), AuthClients: "yes",

@@ -1,6 +1,7 @@
 package consoletest
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 
@@ -37,7 +38,7 @@ func TestConsoleDownloadsWhatTheSyncReads(t *testing.T) {
 	sync := plansync.Sync{Out: &out, Errors: &out, Connect: func() (rueidis.Client, error) {
 		return rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{address(s)}, DisableCache: true})
 	}}
-	if err := sync.Run(content); err != nil || !strings.Contains(out.String(), "0 changed, 13 unchanged") {
+	if err := sync.Run(bytes.NewReader(content)); err != nil || !strings.Contains(out.String(), "0 changed, 13 unchanged") {
 		t.Errorf("%v: %s", err, &out)
 	}
 
