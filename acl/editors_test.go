@@ -99,9 +99,15 @@ func TestErrorsNameTheCause(t *testing.T) {
 			}
 		}
 	}
-	for _, content := range []string{"\xff\xfeu\x00s", "#\x00\r\x00u", "# ours\nu\x00s\x00e\x00r\x00"} {
-		if _, _, err := loadText(t, content); err == nil || !strings.Contains(err.Error(), "UTF-16") {
-			t.Errorf("%q: %v", content, err)
+	for content, want := range map[string]string{
+		"\xff\xfeu\x00s":                   "line 1 has half a UTF-16 character (0x73)",
+		"#\x00\n\x00u\x00":                 ":2 has a zero byte, as in UTF-16 without a byte order mark, in column 1",
+		"#\x00\r\x00u\x00":                 ":2 has a zero byte",
+		"# ours\nu\x00s\x00e\x00r\x00":     ":2 has a zero byte",
+		"user a >caf\xe9\nuser b \x96@all": ":2 has a byte that is not UTF-8 (0x96) in column 8",
+	} {
+		if _, _, err := loadText(t, content); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %s", content, err, want)
 		}
 	}
 }

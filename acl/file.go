@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -116,8 +117,8 @@ func (s *Store) parseFile(path, content string) (map[string]*profile, error) {
 				fmt.Fprintf(&faults, "%s: %v. ", place, err)
 			}
 		}
-		if invisible := textfile.Invisible(line.Text); invisible != "" && faults.Len() > before {
-			fmt.Fprintf(&faults, "%s has %s. ", place, invisible)
+		if cause := cmp.Or(textfile.Invisible(line.Text), textfile.StrayByte(line.Text)); cause != "" && faults.Len() > before {
+			fmt.Fprintf(&faults, "%s has %s. ", place, cause)
 		}
 	}
 	if faults.Len() > 0 {

@@ -300,7 +300,7 @@ func TestLongestFile(t *testing.T) {
 	if _, err := load(t, content); err != nil {
 		t.Error(err)
 	}
-	if _, err := load(t, content+"\n"); err == nil || !strings.Contains(err.Error(), "longer than 16777216 bytes") {
+	if _, err := load(t, content+"\n"); err == nil || !strings.Contains(err.Error(), "': larger than the maximum of 16 MiB") {
 		t.Error(err)
 	}
 }

@@ -26,7 +26,7 @@
 // sets one class of clients at a time. Units are 1k = 1000, 1kb = 1024, and so on for m and g, in any case; there are no
 // fractions.
 //
-// A file may have a UTF-8 byte order mark, and LF, CRLF or CR line ends. UTF-16 is refused, and so is a comment after a value.
+// Package textfile turns a file into text. Its lines may end in LF, CRLF or CR. A comment after a value is refused.
 // Only ASCII white space separates words: a no-break space is part of one, and is named in the line's error or in a warning.
 //
 // The command line is the same language: --name begins a line, and what follows to the next -- are its words. Name and words may be

@@ -45,13 +45,15 @@ func isDirective(name string) bool {
 func explain(err error, line textfile.Line) error {
 	words := textfile.Fields(line.Text)
 	comment := slices.IndexFunc(words, beginsComment)
-	switch invisible := textfile.Invisible(line.Text); {
+	switch invisible, stray := textfile.Invisible(line.Text), textfile.StrayByte(line.Text); {
 	case invisible != "":
 		return fmt.Errorf("%w; the line has %s", err, invisible)
 	case comment > 0:
 		return fmt.Errorf("%w; %s", err, commentsStandAlone)
 	case len(words) > 0 && (strings.HasPrefix(words[0], ";") || strings.HasPrefix(words[0], "//")):
 		return fmt.Errorf("%w; a comment begins with #", err)
+	case stray != "":
+		return fmt.Errorf("%w; the line has %s", err, stray)
 	}
 	return err
 }

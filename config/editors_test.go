@@ -38,7 +38,6 @@ func TestFilesAsEditorsSaveThem(t *testing.T) {
 		"tabs":                 strings.ReplaceAll(strings.ReplaceAll(plainFile, " ", "\t"), "\n", "\t\n\t"),
 		"UTF-16LE":             inUTF16(textfile.BOM+plainFile, false),
 		"UTF-16BE":             inUTF16(textfile.BOM+plainFile, true),
-		"UTF-16 unmarked":      inUTF16(plainFile, false),
 		"Latin-1":              "# caf\xe9\xa0\n" + plainFile,
 	} {
 		everyWayIn(t, content, func(c *Config, err error) {
@@ -63,7 +62,11 @@ func inUTF16(text string, bigEndian bool) string {
 func TestErrorsNameTheCause(t *testing.T) {
 	const secret = "requirepass hunter2\r\n"
 	for content, want := range map[string]string{
-		inUTF16(plainFile, false) + secret + "\n": "UTF-16",
+		inUTF16(plainFile, false):                 "line 2\n>>> '(redacted)'\n" + errBadDirective.Error() + "; the line has a zero byte",
+		inUTF16(secret, true):                     "zero byte, as in UTF-16 without a byte order mark, in column 1",
+		inUTF16(textfile.BOM+secret, false) + "#": "line 2 has half a UTF-16 character (0x23)",
+		"requirepass \x93a hunter2\x94":           "a byte that is not UTF-8 (0x93) in column 13",
+		"timeout 30 # caf\xe9":                    "a comment needs a line of its own",
 		"port 1\n" + inUTF16(secret, false):       "UTF-16", // PowerShell's >>
 		"requirepass\u00a0hunter2":                "no-break space (U+00A0) in column 12",
 		"requirepass\xa0hunter2":                  "no-break space (byte 0xA0) in column 12",

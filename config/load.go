@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/cellserver/cellserver/internal/bounded"
 )
 
 // Load applies a command line to c: [file | -] [--directive value...]... [-]. stdin is what - stands for. As in Redis the file
@@ -62,7 +64,7 @@ func (r *reader) readStdin() error {
 	if !r.fromStdin {
 		return nil
 	}
-	content, err := io.ReadAll(io.LimitReader(r.stdin, maxFileBytes+1))
+	content, err := bounded.ReadAll(r.stdin, maxFileBytes)
 	if err != nil {
 		return fmt.Errorf("can't read the configuration from standard input: %w", err)
 	}

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/cellserver/cellserver/internal/bounded"
 	"github.com/cellserver/cellserver/internal/textfile"
 	"github.com/cellserver/cellserver/resp"
 )
@@ -60,26 +60,14 @@ type given struct {
 }
 
 func (r *reader) readFile(path string) error {
-	content, err := readLimited(path)
+	content, err := bounded.ReadFile(path, maxFileBytes)
 	if err != nil {
 		return fmt.Errorf("can't open config file '%s': %w", path, cause(err))
 	}
 	return r.read(path, content)
 }
 
-func readLimited(path string) ([]byte, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	return io.ReadAll(io.LimitReader(file, maxFileBytes+1))
-}
-
 func (r *reader) read(name string, content []byte) error {
-	if len(content) > maxFileBytes {
-		return fmt.Errorf("the configuration in '%s' is longer than %d bytes", name, maxFileBytes)
-	}
 	if r.readBytes += len(content); r.readBytes > maxFileBytes {
 		return fmt.Errorf("with '%s', the configuration's files together are longer than %d bytes", name, maxFileBytes)
 	}

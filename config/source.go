@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"syscall"
+
+	"github.com/cellserver/cellserver/internal/bounded"
 )
 
 // A Source is where a line is: in a file, on standard input ("-"), or, without a file, on the command line.
@@ -43,6 +45,9 @@ func (e *Error) Unwrap() error { return e.Err }
 // cause strips from an operating system's error what the reader already knows, the name of the file, and spells the rest as
 // strerror does.
 func cause(err error) error {
+	if tooLarge, ok := errors.AsType[bounded.SizeError](err); ok {
+		return tooLarge
+	}
 	var number syscall.Errno
 	if err == nil || !errors.As(err, &number) {
 		return err

@@ -28,7 +28,7 @@ func TestRecordsAcrossBlocks(t *testing.T) {
 func TestDecodingAcrossReads(t *testing.T) {
 	text, want := strings.Repeat("\ufeffa😀\r\r\nü\r\nb\r\r", 2000), strings.Repeat("a😀\nü\nb\n\n", 2000)
 	for i, content := range []string{text, inUTF16(binary.LittleEndian, text), inUTF16(binary.BigEndian, text)} {
-		d := newDecoder(&source{file: iotest.OneByteReader(strings.NewReader(content))})
+		d := newDecoder(iotest.OneByteReader(strings.NewReader(content)))
 		if err := errors.Join(iotest.TestReader(d, []byte(want)), d.finish()); err != nil {
 			t.Errorf("encoding %d: %.200v", i, err)
 		}
@@ -44,7 +44,7 @@ func TestFailedReadIsNoEndOfFile(t *testing.T) {
 
 func TestLateFaultOfEncodingComesFirst(t *testing.T) {
 	_, err := read("id,plan\na\"b,pro\n" + strings.Repeat("c,pro\n", 20_000) + "d\x00")
-	if err == nil || !strings.Contains(err.Error(), `line 20003: "d\x00" is neither`) {
+	if err == nil || !strings.Contains(err.Error(), `line 20003: "d\x00" has a zero byte`) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -15,17 +15,15 @@ const saveAsUTF8 = `save it as "CSV UTF-8"`
 // maxLineStartBytes is how much of a line is kept for a message, which trims and shortens it.
 const maxLineStartBytes = 4096
 
-// A source counts a file's bytes, and keeps the error that has ended it.
+// A source keeps the error that has ended a file.
 type source struct {
-	file  io.Reader
-	bytes int64
-	end   error
+	file io.Reader
+	end  error
 }
 
 func (s *source) Read(p []byte) (n int, err error) {
 	if s.end == nil {
 		n, s.end = s.file.Read(p)
-		s.bytes += int64(n)
 	}
 	return n, s.end
 }
@@ -38,30 +36,23 @@ func (s *source) failure() error {
 	return s.end
 }
 
-// A decoder reads a file in UTF-8 or UTF-16 as UTF-8, with LF for every line end and no byte order marks.
+// A decoder reads a file's text, with LF for every line end and no byte order marks.
 // Bytes of another encoding, such as Windows-1252, stay, since they do no harm in a column that is ignored.
 // The text ends early at a fault, which finish returns.
 type decoder struct {
-	source    *source
-	unitBytes int64         // of the encoding
-	in        *bufio.Reader // in UTF-8
-	fault     error
+	in    *bufio.Reader
+	fault error
 
 	line      int    // the number of the current line
 	lineStart []byte // its first bytes
 	zeroLine  int    // the line that has a zero byte, or 0
 }
 
-func newDecoder(file *source) *decoder {
-	d := &decoder{source: file, unitBytes: 1, in: bufio.NewReader(file), line: 1}
-	first, _ := d.in.Peek(4)
-	switch start := string(first); {
-	case start == "PK\x03\x04" || start == "\xd0\xcf\x11\xe0":
+func newDecoder(file io.Reader) *decoder {
+	d := &decoder{in: bufio.NewReader(textfile.NewReader(file)), line: 1}
+	if start, _ := d.in.Peek(4); string(start) == "PK\x03\x04" || string(start) == "\xd0\xcf\x11\xe0" {
 		d.fault = errors.New("this is a workbook or an archive: " + saveAsUTF8)
-	case textfile.CheckEncoding(start) != nil:
-		d.in, d.unitBytes = textfile.FromUTF16(d.in), 2
 	}
-	d.skip(textfile.BOM)
 	return d
 }
 
@@ -79,7 +70,8 @@ func (d *decoder) Read(p []byte) (int, error) {
 		b, err := d.in.ReadByte()
 		hasLineStart := err != nil || b == '\r' || b == '\n' || len(d.lineStart) == maxLineStartBytes
 		if d.zeroLine != 0 && hasLineStart && d.fault == nil {
-			d.fault = faultAt(d.zeroLine, "%s is neither UTF-8 nor UTF-16: %s", quote(strings.TrimSpace(string(d.lineStart))), saveAsUTF8)
+			d.fault = faultAt(d.zeroLine, "%s has a zero byte, so it is neither UTF-8 nor UTF-16 with a byte order mark: %s",
+				quote(strings.TrimSpace(string(d.lineStart))), saveAsUTF8)
 		}
 		switch {
 		case err != nil || d.fault != nil:
@@ -107,10 +99,6 @@ const maxBytesAfterFault = 4 << 20
 // finish returns what is wrong with the encoding, up to the file's end or some way beyond a fault.
 func (d *decoder) finish() error {
 	io.CopyN(io.Discard, d, maxBytesAfterFault)
-	io.CopyN(io.Discard, d.source, maxBytesAfterFault)
-	if d.source.end == io.EOF && d.source.bytes%d.unitBytes != 0 {
-		return errors.New("the file ends in the middle of a UTF-16 character: export it again")
-	}
 	return d.fault
 }
 

@@ -45,8 +45,8 @@ func Parse(name, content string) (*Set, error) {
 		l, warnings, err := parseLine(words)
 		if err == nil {
 			err = f.add(l, line.Number)
-		} else if invisible := textfile.Invisible(text); invisible != "" {
-			err = fmt.Errorf("%w (%s)", err, invisible)
+		} else if cause := cmp.Or(textfile.Invisible(text), textfile.StrayByte(text)); cause != "" {
+			err = fmt.Errorf("%w (%s)", err, cause)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", name, line.Number, err)

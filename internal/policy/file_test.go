@@ -65,7 +65,10 @@ func TestFaultyFiles(t *testing.T) {
 	for content, want := range map[string]string{
 		"":                                        "f: the file has no policy",
 		"# api minute 1/1m":                       "f: the file has no policy",
-		"\xff\xfea\x00p":                          "f: the text is in UTF-32, or only partly in UTF-16",
+		"\xff\xfea\x00p":                          "f: line 1 has half a UTF-16 character (0x70)",
+		"#\x00\n\x00a\x00":                        "f:2: a line needs a policy, a limit's name and a rule",
+		"\x00#\x00\n\x00a":                        "(a zero byte, as in UTF-16 without a byte order mark, in column 1)",
+		"# caf\xe9\ncaf\xe9 a 1/s":                "(a byte that is not UTF-8 (0xE9) in column 4)",
 		"\n\napi 100/1m":                          "f:3: a line needs a policy, a limit's name and a rule",
 		"api 100/1m burst 20":                     "f:1: a line needs",
 		"api 200 per day":                         "f:1: a line needs",

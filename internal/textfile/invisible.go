@@ -10,6 +10,8 @@ import (
 // latin1Space is the no-break space of ISO 8859-1 and Windows-1252.
 const latin1Space = 0xa0
 
+const zeroByte = "a zero byte, as in UTF-16 without a byte order mark,"
+
 // Index returns the position and size in bytes of the first character that looks like a space or
 // like nothing, but is neither a space nor a tab; -1 if there is none.
 func Index(text string) (at, size int) {
@@ -52,7 +54,25 @@ func Invisible(line string) string {
 	case r == '\r':
 		name = "a carriage return (CR)"
 	case r == 0:
-		name = "a zero byte, as UTF-16 has,"
+		name = zeroByte
 	}
+	return inColumn(name, line, at)
+}
+
+// StrayByte names the first byte of a line that shows another encoding than UTF-8, and its column; "" if
+// there is none. Such a byte may be meant, so it only explains an error.
+func StrayByte(line string) string {
+	for at, r := range line {
+		switch {
+		case r == 0:
+			return inColumn(zeroByte, line, at)
+		case r == utf8.RuneError && !strings.HasPrefix(line[at:], string(utf8.RuneError)):
+			return inColumn(fmt.Sprintf("a byte that is not UTF-8 (0x%02X)", line[at]), line, at)
+		}
+	}
+	return ""
+}
+
+func inColumn(name, line string, at int) string {
 	return fmt.Sprintf("%s in column %d", name, utf8.RuneCountInString(line[:at])+1)
 }

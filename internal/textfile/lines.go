@@ -1,7 +1,6 @@
 package textfile
 
 import (
-	"errors"
 	"fmt"
 	"iter"
 	"strings"
@@ -9,19 +8,6 @@ import (
 
 // BOM is the byte order mark in UTF-8.
 const BOM = "\ufeff"
-
-// ErrEncoding is the error for a file that Decode cannot read.
-var ErrEncoding = errors.New("the text is in UTF-32, or only partly in UTF-16: save it as UTF-8")
-
-// CheckEncoding returns ErrEncoding if content begins with a byte order mark of UTF-16 or UTF-32,
-// or as ASCII does in these encodings: with a zero byte beside each of the first two characters.
-func CheckEncoding(content string) error {
-	if strings.HasPrefix(content, "\xff\xfe") || strings.HasPrefix(content, "\xfe\xff") || strings.HasPrefix(content, "\x00\x00") ||
-		len(content) >= 4 && (content[0]|content[2] == 0 || content[1]|content[3] == 0) {
-		return ErrEncoding
-	}
-	return nil
-}
 
 // A Line is a line of a file.
 type Line struct {

@@ -5,18 +5,6 @@ import (
 	"testing"
 )
 
-func TestCheckEncoding(t *testing.T) {
-	for content, refused := range map[string]bool{
-		"": false, "#\n": false, BOM + "port 1": false, "# caf\xe9\n": false, "# a\x00b": false,
-		"\xff\xfe": true, "\xfe\xff\x00#": true, "#\x00 \x00": true, "\x00#\x00 ": true,
-		"\xff\xfe\x00\x00": true, "\x00\x00\xfe\xff": true, "#\x00\x00\x00": true,
-	} {
-		if err := CheckEncoding(content); (err != nil) != refused {
-			t.Errorf("%q: %v", content, err)
-		}
-	}
-}
-
 func TestLines(t *testing.T) {
 	got := slices.Collect(Lines(BOM+"a\r\n\nb\r\rc\n"+BOM+"one\rline\nd\r", func(parts []string) bool { return parts[0] != "one" }))
 	want := []Line{{1, "a", "\r\n"}, {2, "", "\n"}, {3, "b", "\n"}, {4, "", "\n"}, {5, "c", "\n"}, {6, "one\rline", "\n"}, {7, "d", "\n"}}
@@ -42,10 +30,22 @@ func TestInvisible(t *testing.T) {
 	}
 }
 
+func TestStrayByte(t *testing.T) {
+	for line, want := range map[string]string{
+		"a\tà\u00a0\ufffd": "",
+		"à\xe9\x00":        "a byte that is not UTF-8 (0xE9) in column 2",
+		"a\x00\xe9":        "a zero byte, as in UTF-16 without a byte order mark, in column 2",
+	} {
+		if got := StrayByte(line); got != want {
+			t.Errorf("StrayByte(%q) = %q, want %q", line, got, want)
+		}
+	}
+}
+
 func TestAsTyped(t *testing.T) {
 	for content, want := range map[string]string{
 		"": "", "ab": "ab", "ab\n": "ab", "ab\r": "ab", BOM + "ab\r\n\r\n": "ab", " a\nb \n": " a\nb ", "\xe4\n": "\xe4",
-		"\xff\xfe\xe4\x00\r\x00\n\x00": "ä", "\xfe\xff\xd8\x3d\xdd\x11": "\U0001f511", "a\x00b\x00": "ab", "\x00a\x00b": "ab",
+		"\xff\xfe\xe4\x00\r\x00\n\x00": "ä", "\xfe\xff\xd8\x3d\xdd\x11": "\U0001f511", "a\x00b\x00": "a\x00b\x00",
 		"\xff\xfe": "", "\xff\xfea": "\xff\xfea", "\xfe\xff\xd8\x3d": "\xfe\xff\xd8\x3d",
 	} {
 		if got := AsTyped(content); got != want {

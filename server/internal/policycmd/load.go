@@ -2,10 +2,10 @@ package policycmd
 
 import (
 	"fmt"
-	"io"
 	"os"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/bounded"
 	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/textfile"
 	"github.com/cellserver/cellserver/resp"
@@ -71,12 +71,7 @@ func (s *Service) read() (*policy.Set, error) {
 	if info := s.seen.info; info != nil && !info.Mode().IsRegular() { // opening a pipe could wait for good
 		return nil, fmt.Errorf("%s: the policy file is not a regular file", s.path)
 	}
-	file, err := os.Open(s.path)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the policy file: %w", err)
-	}
-	defer file.Close()
-	content, err := io.ReadAll(io.LimitReader(file, policy.MaxFileBytes+1))
+	content, err := bounded.ReadFile(s.path, policy.MaxFileBytes)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the policy file: %w", err)
 	}

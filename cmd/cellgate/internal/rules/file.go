@@ -2,6 +2,7 @@ package rules
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -44,10 +45,15 @@ type File struct {
 }
 
 // Parse reads a rule file. Its error has a line "name:line: cause" for each fault.
-func Parse(name string, text []byte) (*File, error) {
-	if len(text) > MaxFileBytes {
+func Parse(name string, content []byte) (*File, error) {
+	if len(content) > MaxFileBytes {
 		return nil, fmt.Errorf("%s: the file is larger than %d MiB", name, MaxFileBytes>>20)
 	}
+	decoded, err := textfile.Decode(string(content))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	text := []byte(decoded)
 	if countEntries(text) > maxYAMLEntries {
 		return nil, fmt.Errorf("%s: the file has more than the maximum of %d keys and list elements", name, maxYAMLEntries)
 	}
@@ -92,7 +98,7 @@ func countEntries(text []byte) (entries int) {
 
 // bracketStart matches the start of a document that is all in brackets, as JSON is. Its group is what
 // comes before that line.
-var bracketStart = regexp.MustCompile(`\A(\x{feff}?(?:[ \t]*(?:#[^\r\n]*)?\r?\n)*) *[\[{]`)
+var bracketStart = regexp.MustCompile(`\A((?:[ \t]*(?:#[^\r\n]*)?\r?\n)*) *[\[{]`)
 
 // markDocumentStart puts --- before such a document, on the same line. Otherwise the parser keeps all its
 // tokens, in case that a colon follows and makes it a key, and takes four times the memory.
@@ -120,19 +126,17 @@ func syntaxError(name string, text []byte, err error) error {
 }
 
 // unseen names a likely cause of a syntax error that an editor does not show: a tab in the
-// indentation of the faulty line, or an invisible character in it or before it.
+// indentation of the faulty line, or an invisible character or a stray byte in it or before it.
 func unseen(text []byte, faulty int) string {
-	if textfile.CheckEncoding(string(text)) != nil {
-		return ""
-	}
 	number := 0
-	for line := range strings.Lines(strings.TrimPrefix(string(text), "\uFEFF")) {
+	for line := range strings.Lines(string(text)) {
 		code, _, _ := strings.Cut(strings.TrimRight(line, "\r\n"), "#")
 		if number++; number == faulty && strings.HasPrefix(strings.TrimLeft(code, " "), "\t") {
 			return "; indent with spaces, not tabs"
 		}
-		if invisible := textfile.Invisible(code); invisible != "" && number <= faulty {
-			return fmt.Sprintf("; line %d has %s", number, invisible)
+		// YAML refuses a stray byte in a comment too.
+		if cause := cmp.Or(textfile.Invisible(code), textfile.StrayByte(line)); cause != "" && number <= faulty {
+			return fmt.Sprintf("; line %d has %s", number, cause)
 		}
 	}
 	return ""

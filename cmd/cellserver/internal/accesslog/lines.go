@@ -45,12 +45,17 @@ func (r *stickyReader) Read(p []byte) (n int, err error) {
 	return n, r.err
 }
 
-func buffered(in io.Reader) *bufio.Reader { return bufio.NewReader(&stickyReader{in: in}) }
+// readBytes is the size of a read from a file. The decoder of its text asks for only 4 KiB at a time.
+const readBytes = 32 << 10
+
+func buffered(in io.Reader) *bufio.Reader {
+	return bufio.NewReaderSize(&stickyReader{in: in}, readBytes)
+}
 
 // jsonDocument matches the start of an array of objects, or of an indented object.
-var jsonDocument = regexp.MustCompile(`^\x{feff}?\s*(\[\s*\{\s*"|\[\s*\]\s*$|\{[\r\n]\s*")`)
+var jsonDocument = regexp.MustCompile(`^\s*(\[\s*\{\s*"|\[\s*\]\s*$|\{[\r\n]\s*")`)
 
-// newLineReader undoes gzip and UTF-16. The buffer must be longer than MaxLineBytes.
+// newLineReader undoes gzip, and reads the result as text. The buffer must be longer than MaxLineBytes.
 func newLineReader(content io.Reader, buffer []byte) (*lineReader, error) {
 	in := buffered(content)
 	if start, _ := in.Peek(2); string(start) == "\x1f\x8b" {
@@ -65,10 +70,7 @@ func newLineReader(content io.Reader, buffer []byte) (*lineReader, error) {
 	case "PK\x03\x04", "\xd0\xcf\x11\xe0", "\x28\xb5\x2f\xfd", "\xfd7zX", "BZh9":
 		return nil, errors.New("this is a workbook, or an archive other than gzip: export CSV, or unpack it")
 	}
-	r := &lineReader{in: in, buffer: buffer, end: '\n'}
-	if !bytes.HasPrefix(start, []byte{0, 0}) && textfile.CheckEncoding(string(start)) != nil {
-		r.in = textfile.FromUTF16(in)
-	}
+	r := &lineReader{in: textfile.NewReader(in), buffer: buffer, end: '\n'}
 	r.fill()
 	if jsonDocument.Match(r.unread[:min(len(r.unread), 100)]) {
 		r.end = '}'

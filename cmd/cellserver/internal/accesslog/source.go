@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/cellserver/cellserver/internal/caller"
+	"github.com/cellserver/cellserver/internal/textfile"
 )
 
 // maxLeadingLines is how many lines may come before the first in a known format.
@@ -31,6 +32,7 @@ type source struct {
 	*layout
 	surveyedLine int64   // the last that the layout was chosen from
 	nearest      *layout // of those that could give no calls, the one whose error says most
+	strayByte    string  // where the file's start first shows another encoding than UTF-8, if it has no layout
 	isSeeking    bool    // a field that the user has named is still missing
 	keyHeader    string  // the header that has the key, if that has several spellings
 
@@ -51,8 +53,27 @@ func openSource(l *Log, input Input, buffer []byte) (*source, error) {
 		return nil, err
 	}
 	s := &source{log: l, name: input.Name, file: file, in: recordReader{lines: lines}, proxies: l.Options.proxies(), batch: make([]entry, batchCalls)}
-	s.survey()
+	if s.survey(); s.err != nil {
+		s.strayByte = findStrayByte(lines.preview())
+	}
 	return s, nil
+}
+
+func findStrayByte(preview lineReader) string {
+	for line, err := preview.next(); err != io.EOF; line, err = preview.next() {
+		if stray := textfile.StrayByte(string(line)); stray != "" {
+			return fmt.Sprintf("line %d has %s", preview.number, stray)
+		}
+	}
+	return ""
+}
+
+// unreadable returns why no layout gives calls.
+func (s *source) unreadable() error {
+	if s.strayByte == "" {
+		return s.nearest.err
+	}
+	return fmt.Errorf("%w; %s", s.nearest.err, s.strayByte)
 }
 
 // survey chooses a layout from the next lines. It is repeated until there is a usable one, since a
@@ -96,7 +117,7 @@ func (s *source) nextBatch() ([]entry, error) {
 			s.log.skip(reason, s.name, e.line, s.in.lines.number-e.line+1)
 			s.skipped++
 			if s.records == 0 && s.skipped > maxLeadingLines {
-				return nil, s.nearest.err
+				return nil, s.unreadable()
 			}
 		}
 	}
@@ -107,7 +128,7 @@ func (s *source) nextBatch() ([]entry, error) {
 func (s *source) finish() error {
 	if s.err != nil {
 		if s.skipped > s.left {
-			return s.nearest.err
+			return s.unreadable()
 		}
 		return nil
 	}

@@ -2,11 +2,10 @@ package replay
 
 import (
 	"fmt"
-	"io"
-	"os"
 	"strings"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
+	"github.com/cellserver/cellserver/internal/bounded"
 	"github.com/cellserver/cellserver/internal/plansync"
 	"github.com/cellserver/cellserver/internal/policy"
 )
@@ -55,12 +54,7 @@ func (r *replay) addPolicies(call *cli.Call) error {
 }
 
 func readPolicies(path string) (*policy.Set, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	content, err := io.ReadAll(io.LimitReader(file, policy.MaxFileBytes+1))
+	content, err := bounded.ReadFile(path, policy.MaxFileBytes)
 	if err != nil {
 		return nil, err
 	}
