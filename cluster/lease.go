@@ -103,11 +103,10 @@ type Report struct {
 	Priority int           // among its master's replicas: the lowest takes over; 0: never
 	Forgets  bool          // a restart loses changes that it has answered
 
-	// Nodes of 0.5.0 and before leave these out.
 	DiskFails bool `json:",omitempty"` // its AOF or its snapshots can't be written
 	Refuses   bool `json:",omitempty"` // and its settings make it refuse decisions for that reason
 
-	// Nodes of 0.6.0 and before leave these out. The second and third hold only as of the map with Index.
+	// WasCopy and IsComplete hold only as of the map with Index.
 	HasSynced    bool `json:",omitempty"` // it is a replica that has had its shard's keys, however long ago
 	WasCopy      bool `json:",omitempty"` // it was a copy when its master's last lease ended
 	IsComplete   bool `json:",omitempty"` // its master has stopped, and it has all that the master had
@@ -116,7 +115,6 @@ type Report struct {
 	IsStopping   bool `json:",omitempty"` // it has been asked to shut down
 	WasSaved     bool `json:",omitempty"` // its last process stopped as the master, and saved all that it had
 
-	// Nodes of 0.7.0 and before leave these out.
 	IsLoading     bool              `json:",omitempty"` // so the next two are not known yet
 	IsEmpty       bool              `json:",omitempty"` // it has no keys
 	Revision      revision.Revision `json:",omitzero"`  // of its keys

@@ -74,7 +74,7 @@ func TestAgreedTime(t *testing.T) {
 		want   int64 // 5 ns later
 	}{
 		{[]int64{900}, 0},
-		{[]int64{900, 0}, 0}, // an earlier release tells no time
+		{[]int64{900, 0}, 0}, // a node that tells no time
 		{[]int64{900, 100}, 105},
 		{[]int64{900, 100, 101}, 106},
 		{[]int64{1, 100, 101}, 105},

@@ -87,7 +87,7 @@ type Briefing struct {
 	MasterEpoch uint64        `json:",omitempty"`
 	MasterIdle  time.Duration `json:",omitempty"` // since the end of the last such lease
 	MasterSaves bool          `json:",omitempty"` // its files had all that it had answered
-	// MasterLeaseAge is how long ago it has asked for that lease. A leader of 0.7.0 or before leaves it 0.
+	// MasterLeaseAge is how long ago it has asked for that lease.
 	MasterLeaseAge time.Duration `json:",omitempty"`
 
 	// Time is the cluster's, in Unix nanoseconds, by so many machines' Clocks; 0: it is not known.

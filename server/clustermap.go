@@ -46,11 +46,11 @@ func (s *Server) joinCluster(c *Config) (err error) {
 			s.showMap()
 			return s.vacates(slot)
 		},
-		CarryValues: s.carry,
+		Carry:       s.carry,
 		Release:     s.release,
 		TakeIn:      s.takeIn,
-		HearDigest:  s.hearNodeDigest,
-		HearProfile: func(from *cluster.Node, profile string) { s.health.Hear(nodeName(from), profile) },
+		Digest:      s.policies.Drift.Own,
+		HearProfile: s.hearNodeProfile,
 		Profile:     s.health.Profile,
 		Writing:     s.beginRaftWrite,
 		CheckMove:   s.checkSlotMove,

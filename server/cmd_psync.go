@@ -38,8 +38,8 @@ func replConf(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 			w.Error(err.Error())
 			return
 		}
-		if digest, ok := bytes.CutPrefix(value, []byte(replication.DigestPrefix)); ok && argv.Is(option, "CAPA") {
-			reply = replication.DigestPrefix + l.server.hearReplicaDigest(c.replica, string(digest))
+		if bytes.HasPrefix(value, []byte(replication.DigestPrefix)) && argv.Is(option, "CAPA") {
+			reply = replication.DigestPrefix + l.server.policies.Drift.Own() // by which a replica knows a cellserver
 		}
 		if claim := replication.ParseClaim(value); claim != nil && argv.Is(option, "CAPA") && argv.IsPlain([]byte(claim.MasterHost)) {
 			c.replica.claim = claim

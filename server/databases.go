@@ -1,11 +1,8 @@
 package server
 
 import (
-	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/resp"
@@ -18,15 +15,13 @@ import (
 
 const errSelectInCluster = argv.ReplyError("ERR SELECT is not allowed in cluster mode")
 
-var errOldNode = errors.New("ERR A database other than 0 needs cellserver 0.8.0 or later on all nodes")
-
 func selectDB(l *loop, s *session, args [][]byte, w *resp.Writer) {
 	db, err := l.server.keys.ParseDB(args[1])
 	if err == nil {
 		err = l.checkSelect(s, db)
 	}
 	if err != nil {
-		l.client.noteRefusedSelect(args[1], err)
+		l.client.noteRefusedSelect(args[1])
 		w.Error(err.Error())
 		return
 	}
@@ -39,7 +34,7 @@ func (l *loop) checkSelect(s *session, db int) error {
 	case db == 0 || l.view == nil:
 		return nil
 	case s.standalone, s.console && l.server.showsDatabase(db):
-		return l.server.checkDatabase(db)
+		return nil
 	}
 	return errSelectInCluster
 }
@@ -47,18 +42,6 @@ func (l *loop) checkSelect(s *session, db int) error {
 // showsDatabase reports whether a node's console may use a database.
 func (s *Server) showsDatabase(db int) bool {
 	return s.view.Load().Census.Owners == 1 && (s.config().HasStandalonePort() || s.hasKeysIn(db))
-}
-
-// checkDatabase returns why a cluster may not begin to use a database: an older node would copy its
-// keys, but could neither serve them nor start from its files. A database that has keys stays open,
-// since refusing it would protect nothing and turn its limits off.
-func (s *Server) checkDatabase(db int) error {
-	old := s.member.NodeWithOneDatabase()
-	if db == 0 || old == nil || s.hasKeysIn(db) {
-		return nil
-	}
-	address := net.JoinHostPort(old.Host, strconv.Itoa(old.PortFor(false)))
-	return fmt.Errorf("%w, and %s has an older release. Upgrade or remove that node", errOldNode, address)
 }
 
 func (s *Server) hasKeysIn(db int) bool {
@@ -82,7 +65,7 @@ func (s *Server) checkOtherDatabases() error {
 // flushAll empties all databases. The caller has all shards.
 func (s *Server) flushAll() {
 	for db := range s.config().Databases {
-		// Redis and earlier releases refuse a node's AOF that names any database but 0.
+		// Redis refuses a node's AOF that names any database but 0.
 		if db == 0 || !s.config().ClusterEnabled || s.shards.Len(db) > 0 {
 			s.shards.Flush(db)
 		}

@@ -25,8 +25,8 @@ func expectDiffering(t *testing.T, want map[*Server][]*Server) {
 	eventually(t, "the servers know who differs", func() bool {
 		all := true
 		for s := range want {
-			s.clock.NotBefore(s.clock.Now() + int64(drift.Interval))
-			s.compareDigests()
+			s.clock.NotBefore(s.clock.Now() + int64(drift.Grace/6))
+			s.exchangeProfiles(s.health.Profile())
 			all = all && slices.Equal(s.policies.Drift.Differing(), lists[s])
 		}
 		return all
@@ -52,15 +52,17 @@ func TestReplicasCompareDigests(t *testing.T) {
 	follows(t, lacking, address(master))
 	c.expect("ACL SETUSER default nopass", "OK")
 
-	other.compareDigests()
+	other.exchangeProfiles(other.health.Profile())
 	if kinds, _ := healthOf(other); strings.Contains(kinds, "policies_differ") {
 		t.Error("a difference is a problem before it has lasted")
 	}
 
 	// A connection that is no replica gets an answer, and does not count.
 	c.expect("REPLCONF listening-port 1 capa policies:abc", "policies:"+master.policies.Digest())
-	master.clock.NotBefore(master.clock.Now() + int64(drift.Grace))
-	c.expect("REPLCONF capa policies:abc", "policies:"+master.policies.Digest())
+	for range 2 {
+		c.do("REPLCONF", "capa", `cellserver-profile={"Policies":"abc"}`)
+		master.clock.NotBefore(master.clock.Now() + int64(drift.Grace))
+	}
 
 	expectDiffering(t, map[*Server][]*Server{master: {other, lacking}, other: {master}, lacking: {master}})
 	expectReplies(t, c, "INFO policies => *policy_differing_nodes:2*")
@@ -84,17 +86,9 @@ func TestReplicasCompareDigests(t *testing.T) {
 		}
 	}
 	sameDigest(t, master, other)
-}
 
-// A replica opens no further connection to a master that has nothing to compare.
-func TestDigestsAreNotAskedInVain(t *testing.T) {
-	parallel(t)
-	master, replica := startServer(t, nil), startServer(t, nil)
-	follows(t, replica, address(master))
-	before := master.accepted.Load()
-	if replica.compareDigests(); master.accepted.Load() != before {
-		t.Error("two servers without policies compare them")
-	}
+	mustRun(dial(t, lacking), "REPLICAOF NO ONE")
+	expectDiffering(t, map[*Server][]*Server{master: nil, lacking: nil})
 }
 
 func TestNodesCompareDigests(t *testing.T) {

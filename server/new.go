@@ -67,7 +67,7 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 	s.standalone = standalonePort{relay: s.makeRelay(), direct: make(map[*conn]func())}
 	s.events = notify.Notifier{Config: s.config, Offer: s.offer}
 	s.refusalLog = refusallog.New(config.Shards, s.config, log)
-	s.keys = keycmd.Env{Shards: s.shards, Config: s.config, Events: &s.events, CheckDatabase: s.checkDatabase}
+	s.keys = keycmd.Env{Shards: s.shards, Config: s.config, Events: &s.events}
 	s.stats = stats.Registry{Config: s.config, Clock: &s.clock, Commands: s.commands.names}
 	s.durability.State, s.durability.Warn = s.durabilityState, log.Warning
 	s.store = s.makeStore()

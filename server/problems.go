@@ -14,18 +14,29 @@ import (
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/server/internal/health"
 	"github.com/cellserver/cellserver/server/internal/stats"
+	"github.com/cellserver/cellserver/topology"
 )
 
-// This file describes the server to package health, and carries profiles between nodes.
+// This file describes the server to package health, and carries profiles between nodes. Package drift
+// gets the digest of the policies in each.
+
+// keepWatchingHealth works until the loops have ended.
+func (s *Server) keepWatchingHealth() {
+	s.health.Run(func(working, resting time.Duration) bool {
+		s.policies.Drift.Expire()
+		return s.standBy(working, resting)
+	})
+}
 
 func (s *Server) healthState() health.State {
 	t := s.stats.Collect()
 	state := health.State{
 		Clients: s.clients(), Counters: s.errorCounters(t),
-		Kinds: s.problemKinds(t), RetiredPasswords: s.passwords.Retired(),
+		Kinds: s.problemKinds(t), RetiredPasswords: s.passwords.Retired(), Policies: s.policies.Drift.Own(),
 	}
 	if view := s.view.Load(); view != nil {
 		state.IsMaster, state.Failover, state.Peers = view.Census.Own > 0, health.ByCluster, s.clusterPeers(view)
+		state.Problems = s.oldNodeProblems()
 	} else {
 		state.IsMaster, state.Peers = !s.isReplica(), s.replicationPeers()
 		if s.pubsub.counts(plainChannel, [][]byte{[]byte("__sentinel__:hello")})[0] > 0 {
@@ -43,6 +54,14 @@ func (s *Server) healthState() health.State {
 	}
 	state.Problems = append(state.Problems, s.holdoutProblems()...)
 	return state
+}
+
+func (s *Server) oldNodeProblems() (found []problem.Problem) {
+	for _, n := range s.member.OldNodes() {
+		found = append(found, problem.Problem{Kind: "old_node", Remedy: topology.OldNodeRemedy, Page: "docs/operate/upgrading.md#skipping-releases",
+			Text: fmt.Sprintf("refuses the node %s, which runs %s.", n.Name, n.Release)})
+	}
+	return found
 }
 
 // problemKinds has what cellserver status finds in INFO, which it must be able to do for older releases
@@ -108,15 +127,21 @@ func (s *Server) exchangeProfiles(own string) {
 	if s.member != nil {
 		s.member.ExchangeProfiles(own, health.ExchangeTimeout)
 	} else if k := s.status().link; k != nil {
-		s.health.Hear(k.Address(), s.follower.ExchangeProfiles(k, own))
+		s.policies.Drift.Hear(k.Address(), s.health.Hear(k.Address(), s.follower.ExchangeProfiles(k, own)))
 	}
 }
 
-// hearReplicaProfile is hearReplicaDigest for a profile.
+func (s *Server) hearNodeProfile(from *cluster.Node, profile string) {
+	address := net.JoinHostPort(from.Host, strconv.Itoa(from.PortFor(s.config().TLSCluster)))
+	s.policies.Drift.Hear(address, s.health.Hear(nodeName(from), profile))
+}
+
+// hearReplicaProfile takes the profile that a connection has told, and returns this server's. It counts
+// only under the address of a replica that follows now, which bounds what clients can add.
 func (s *Server) hearReplicaProfile(from *replica, profile string) (own string) {
 	name := net.JoinHostPort(from.ip, fmt.Sprint(from.port))
 	if s.member == nil && slices.Contains(s.replicationPeers(), health.Peer{Name: name, Role: health.OwnReplica}) {
-		s.health.Hear(name, profile)
+		s.policies.Drift.Hear(name, s.health.Hear(name, profile))
 	}
 	return s.health.ProfileForReplica()
 }

@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -30,13 +29,10 @@ func (c *conn) noteRefusal(reason refusals.Reason, name, user string, explain fu
 	}
 }
 
-func (c *conn) noteRefusedSelect(number []byte, err error) {
+func (c *conn) noteRefusedSelect(number []byte) {
 	c.noteRefusal(refusals.Database, "select", c.user.Name(), func() string {
 		remedy := fmt.Sprintf("Give it a database from 0 to %d", c.loop.server.config().Databases-1)
-		switch {
-		case errors.Is(err, errOldNode):
-			remedy = strings.TrimPrefix(err.Error(), "ERR ")
-		case c.loop.view != nil && !c.standalone:
+		if c.loop.view != nil && !c.standalone {
 			remedy = "Connect it to standalone-port, or give it database 0"
 		}
 		return fmt.Sprintf("it cannot select database %.20q, so it may limit nobody, or count in database 0. %s", number, remedy)

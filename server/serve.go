@@ -39,7 +39,7 @@ func (s *Server) Serve() error {
 		s.keepers.Go(s.watchPolicies)
 	}
 	s.keepers.Go(s.watchProgress)
-	s.keepers.Go(func() { s.health.Run(s.standBy) })
+	s.keepers.Go(s.keepWatchingHealth)
 	s.keepers.Go(s.followMemoryLimit)
 	s.keepers.Go(s.tendSockets)
 	var failed error

@@ -53,7 +53,6 @@ func (s *Server) bringUp() error {
 	s.keepers.Go(s.store.KeepLog)
 	s.keepers.Go(s.keepStream)
 	s.keepers.Go(s.watchClock)
-	s.keepers.Go(s.keepComparingDigests)
 	s.keepers.Go(s.keepCheckingDurability)
 	s.keepers.Go(s.keepLoggingRefusals)
 	if s.member != nil {

@@ -37,7 +37,7 @@ func (s *Server) TestHooks() TestHooks {
 		},
 		View:           s.view.Load,
 		ChangeMap:      func(c *cluster.Change) error { return s.member.Change(c) },
-		CompareDigests: s.compareDigests,
+		CompareDigests: func() { s.exchangeProfiles(s.health.Profile()) },
 		Accept:         s.acceptInProcess,
 	}
 }

@@ -31,16 +31,14 @@ type briefings struct {
 
 // takeBriefing takes the answer to a report, which was sent at asked.
 func (m *Member) takeBriefing(a *answer, asked time.Duration) {
-	switch {
-	case a.Briefing != nil:
-		m.briefings.noteMaster(a.Briefing, asked)
-		if a.Briefing.Time != 0 && m.options.HearTime != nil {
-			m.options.HearTime(a.Briefing.Time, a.Briefing.Clocks)
-		}
-		m.logOutages(a.Briefing.Outages)
-	case a.Granted: // by a leader of 0.6.0 or before
-		m.briefings.assumeMasterDecides()
+	if a.Briefing == nil {
+		return
 	}
+	m.briefings.noteMaster(a.Briefing, asked)
+	if a.Briefing.Time != 0 && m.options.HearTime != nil {
+		m.options.HearTime(a.Briefing.Time, a.Briefing.Clocks)
+	}
+	m.logOutages(a.Briefing.Outages)
 }
 
 func (b *briefings) noteMaster(told *cluster.Briefing, asked time.Duration) {
@@ -89,8 +87,8 @@ func (m *Member) MasterStays(ctx context.Context) bool {
 	if me == nil || me.IsMaster() {
 		return true
 	}
-	a, err := m.ask(ctx, current.Node(me.Master), &request{Health: true})
-	return err == nil && (a.Health == nil || !a.Health.IsStopping)
+	a, err := m.askHealth(ctx, current.Node(me.Master))
+	return err == nil && !a.Health.IsStopping
 }
 
 // Outages returns what a leader has last said of slots without a master.

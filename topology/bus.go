@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"sync"
@@ -13,13 +12,12 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 )
 
-// This file has what members say to each other, over connections that others open for it: the bus. The first byte says what a connection is
-// for, and the ID of whoever has opened it follows. Each request is a JSON value, and so is its answer. The first is
-// the handshake, after which raft may take the connection over. Only with bus version 1 is a connection raft's from the start.
+// This file has what members say to each other, over connections that others open for it: the bus. A
+// connection begins with firstByte and the ID of whoever has opened it. Each request is a JSON value, and
+// so is its answer. The first is the handshake, after which raft may take the connection over.
 
 const (
-	forRaft     = 'r'
-	forRequests = 'q'
+	firstByte = 'q'
 	// idBytes is the length of an ID.
 	idBytes = 40
 )
@@ -46,13 +44,13 @@ type request struct {
 	Recover  string    `json:",omitempty"` // recover the cluster for the node with this ID
 	Recovery *recovery `json:",omitempty"` // enter this generation
 
-	From      *greeting `json:",omitempty"` // with the first Hello of a connection
-	Raft      bool      `json:",omitempty"` // with that: the connection is raft's afterwards
+	From      *greeting `json:",omitempty"` // with the first Hello of a connection, and with Raft
+	Raft      bool      `json:",omitempty"` // with Hello: the connection is raft's afterwards
 	Addresses bool      `json:",omitempty"` // with Hello: where are the other nodes?
 	Index     uint64    `json:",omitempty"` // with Yield: first learn the map with this index
 
-	Digest  string `json:",omitempty"` // this is mine: what is yours?
-	Profile string `json:",omitempty"` // the same
+	Profile string `json:",omitempty"` // this is mine: what is yours?
+	Digest  string `json:",omitempty"` // the same for the policies alone. Only 1.0.0 asks that
 
 	Relayed bool
 }
@@ -141,8 +139,7 @@ func answerOf(index uint64, err error) *answer {
 type link struct {
 	net.Conn
 	*json.Decoder
-	group   *group // for which its handshake was made
-	version int    // of the bus at the other end, if this one has dialed
+	group *group // for which its handshake was made
 }
 
 func newLink(conn net.Conn) *link { return &link{Conn: conn, Decoder: json.NewDecoder(conn)} }
@@ -154,9 +151,6 @@ func (l *link) ask(ctx context.Context, q *request) (*answer, error) {
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, func() { _ = l.SetDeadline(time.Unix(1, 0)) })() // ends the wait
-	if q.Cargo != nil && len(q.Cargo.Strings) > 0 && l.version < stringsVersion {
-		return answerOf(0, fmt.Errorf("%w: it has an older version, so upgrade it first", ErrStringsRefused)), nil
-	}
 	if err := l.send(q); err != nil {
 		return nil, err
 	}

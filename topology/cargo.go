@@ -11,13 +11,11 @@ type Cargo struct {
 	Since   uint64 // the entry that opened the batch, which the map of whoever is asked must have
 	IsFirst bool   // what there is of an earlier attempt must go
 
-	// Keys are packed behind the request: as JSON they take the target many times as long, while calls wait. Older members look for
-	// them where Bytes is, and refuse a number.
+	// Keys are packed behind the request: as JSON they take the target many times as long, while calls wait.
 	Keys  []Key `json:"-"`
 	Bytes int   `json:"Keys"` // of the packed keys
 
-	// Strings are the keys that are not TATs. They are packed behind the others, and go only to members
-	// of stringsVersion or later: an older one would overlook them.
+	// Strings are the keys that are not TATs. They are packed behind the others.
 	Strings     []StringKey `json:"-"`
 	StringBytes int         `json:",omitempty"` // of the packed strings
 }

@@ -1,8 +1,6 @@
 package topology
 
 import (
-	"bytes"
-	"errors"
 	"math"
 	"net"
 	"reflect"
@@ -83,34 +81,5 @@ func TestStringsArePacked(t *testing.T) {
 		if _, err := unpackStrings(packed[:end]); err == nil {
 			t.Errorf("%d bytes are accepted", end)
 		}
-	}
-}
-
-// TestOlderMemberGetsNoStrings: it would confirm the cargo without them. TATs reach it in the bytes that
-// it has always read.
-func TestOlderMemberGetsNoStrings(t *testing.T) {
-	t.Parallel()
-	from, to := net.Pipe()
-	sender := newLink(from)
-	sender.version = stringsVersion - 1
-	cargo := &Cargo{Job: "j", Keys: []Key{{[]byte("k"), 1}}, Strings: []StringKey{{Name: []byte("s")}}}
-	received := make(chan []byte)
-	go func() {
-		buffer := make([]byte, 4096)
-		n, _ := to.Read(buffer)
-		_, _ = to.Write([]byte("{}"))
-		received <- buffer[:n]
-	}()
-	if a, err := sender.ask(t.Context(), &request{Cargo: cargo}); err != nil || !errors.Is(a.err(), ErrStringsRefused) {
-		t.Fatalf("%+v, %v", a, err)
-	}
-	cargo.Strings = nil
-	if a, err := sender.ask(t.Context(), &request{Cargo: cargo}); err != nil || a.err() != nil {
-		t.Fatalf("%+v, %v", a, err)
-	}
-	got := <-received
-	if !bytes.Contains(got, []byte(`"Cargo":{"Job":"j","Since":0,"IsFirst":false,"Keys":10}`)) ||
-		!bytes.HasSuffix(got, []byte("}\x01k\x01\x00\x00\x00\x00\x00\x00\x00")) {
-		t.Errorf("it is sent %q", got)
 	}
 }

@@ -44,6 +44,9 @@ func (m *Member) checkForced(ctx context.Context, option string) error {
 // logNoMajority says how to recover from the best copy of this node's keys. A node that has yet to join
 // or to get a role has no copy, and cannot tell who has.
 func (m *Member) logNoMajority(ctx context.Context) {
+	if len(m.OldNodes()) > 0 {
+		return // the log has the real reason, and a recovery is no remedy for that
+	}
 	current, self := m.Map()
 	if shard := current.Shard(self); shard == nil || len(current.Slots(shard[0].ID)) == 0 {
 		m.options.Log(noMajority + "This node has none of the cluster's keys, so run cellserver status at the others")

@@ -20,14 +20,14 @@ import (
 const nextAddressAfter = 50 * time.Millisecond
 
 // open connects to the bus at an address, whoever answers there.
-func (m *Member) open(ctx context.Context, at *cluster.Node, purpose byte) (*knownConn, error) {
+func (m *Member) open(ctx context.Context, at *cluster.Node) (*knownConn, error) {
 	dialed, err := m.options.Dial(ctx, at)
 	if err != nil {
 		return nil, err
 	}
 	conn := m.conns.add(dialed, false)
 	_, self := m.Map()
-	if _, err := conn.Write(append([]byte{purpose}, self...)); err != nil {
+	if _, err := conn.Write(append([]byte{firstByte}, self...)); err != nil {
 		_ = conn.Close()
 		return nil, err
 	}
@@ -35,12 +35,18 @@ func (m *Member) open(ctx context.Context, at *cluster.Node, purpose byte) (*kno
 }
 
 // openChecked is handshake for a caller that wants only the node with at's ID.
-func (m *Member) openChecked(ctx context.Context, at *cluster.Node, wantsRaft bool) (*link, *greeting, error) {
-	l, a, err := m.handshake(ctx, at, wantsRaft)
+func (m *Member) openChecked(ctx context.Context, at *cluster.Node) (*link, *greeting, error) {
+	l, a, err := m.handshake(ctx, at)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := cmp.Or(m.checkReached(at, a), a.err(), l.SetDeadline(time.Time{})); err != nil {
+	if err = cmp.Or(m.checkReached(at, a), a.err()); err == nil {
+		err = m.askRelease(ctx, l, a.From)
+	}
+	if err == nil {
+		err = cmp.Or(m.checkRelease(l.Conn.(*knownConn), a.From), l.SetDeadline(time.Time{}))
+	}
+	if err != nil {
 		_ = l.Close()
 		return nil, nil, err
 	}
@@ -55,7 +61,7 @@ func (m *Member) addressesOf(to *cluster.Node) func() []cluster.Node {
 // dialLink opens a link to a node, at whichever of its addresses it answers first.
 func (m *Member) dialLink(ctx context.Context, to *cluster.Node) (*link, error) {
 	return firstOf(ctx, m.addressesOf(to), nextAddressAfter, func(ctx context.Context, at *cluster.Node) (*link, error) {
-		l, _, err := m.openChecked(ctx, at, false)
+		l, _, err := m.openChecked(ctx, at)
 		return l, err
 	})
 }
@@ -67,22 +73,20 @@ func (m *Member) dialRaft(ctx context.Context, id string) (net.Conn, error) {
 		return nil, fmt.Errorf("node %s is unknown", id)
 	}
 	return firstOf(ctx, m.addressesOf(to), nextAddressAfter, func(ctx context.Context, at *cluster.Node) (net.Conn, error) {
-		l, peer, err := m.openChecked(ctx, at, true)
+		l, _, err := m.openChecked(ctx, at)
 		if err != nil {
 			return nil, err
 		}
-		if peer.Version > 1 {
-			return l.Conn, nil
+		// The first greeting can't ask for this, since the peer's release may take a further request.
+		a, err := l.ask(ctx, &request{Hello: true, From: m.greeting(l, id), Raft: true})
+		if err == nil {
+			err = cmp.Or(a.err(), l.SetDeadline(time.Time{}))
 		}
-		defer l.Close()
-		return dialBeside(ctx, l, at, func(at *cluster.Node) (net.Conn, error) {
-			conn, err := m.open(ctx, at, forRaft)
-			if err != nil {
-				return nil, err
-			}
-			conn.identify(id, "")
-			return conn, nil
-		})
+		if err != nil {
+			_ = l.Close()
+			return nil, err
+		}
+		return l.Conn, nil
 	})
 }
 
@@ -90,7 +94,7 @@ func (m *Member) dialRaft(ctx context.Context, id string) (net.Conn, error) {
 // that it leads to the node of this cluster with at's ID. It calls dial with the address to use. If
 // another node is at the address, the error wraps ErrWrongNode.
 func (m *Member) Connect(ctx context.Context, at *cluster.Node, dial func(at *cluster.Node) (net.Conn, error)) (net.Conn, error) {
-	l, peer, err := m.openChecked(ctx, at, false)
+	l, peer, err := m.openChecked(ctx, at)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +108,7 @@ func (m *Member) Connect(ctx context.Context, at *cluster.Node, dial func(at *cl
 
 // dialBeside opens a second connection to the process at the other end of a checked link. If that
 // process still answers on the link afterwards, it has held the address all the time. So the second
-// connection needs no handshake, which neither version 1 nor a restricted ACL user could perform.
+// connection needs no handshake, which a restricted ACL user could not perform.
 func dialBeside(ctx context.Context, l *link, at *cluster.Node, dial func(at *cluster.Node) (net.Conn, error)) (net.Conn, error) {
 	resolved := *at
 	if host, _, err := net.SplitHostPort(l.RemoteAddr().String()); err == nil {

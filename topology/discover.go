@@ -87,9 +87,8 @@ func (m *Member) others() (nodes []cluster.Node) {
 	return nodes
 }
 
-// nameCluster gets this node its cluster's ID, if it has none: release 0.2.0 kept none. The ID is not
-// in the Raft log, since that release would drop it from its snapshots. Instead the first node of the
-// map makes one up, once all others have the same map, can keep an ID, and have none.
+// nameCluster gets this node its cluster's ID, if it has none: the files of release 0.2.0 lack it. The
+// first node of the map makes one up, once all others have the same map and no ID.
 func (m *Member) nameCluster(g *group, r *record) {
 	if r.Cluster != "" {
 		return

@@ -8,6 +8,9 @@
 //
 // Nodes reach each other over the ports of the clients: package server opens the connections, and this one says what they carry.
 //
+// A node works with the nodes of the last release, and refuses older ones: see releases.go. It reads the
+// files of every release.
+//
 // # Failures
 //
 // If a master and the leader have different node timeouts, the longer one applies. A master whose lease

@@ -52,12 +52,9 @@ func (m *Member) CompareWithMaster(ctx context.Context) (cluster.Loss, error) {
 	if !r.isReplica() {
 		return cluster.LosesNothing, errors.New("this node is no longer a replica")
 	}
-	a, err := m.ask(ctx, r.Map.Shard(r.ID)[0], &request{Health: true})
+	a, err := m.askHealth(ctx, r.Map.Shard(r.ID)[0])
 	if err != nil {
 		return cluster.LosesNothing, fmt.Errorf("cannot compare this node's keys with the master's: %w", err)
-	}
-	if a.Health == nil { // an earlier release
-		a.Health = &cluster.Report{}
 	}
 	if !slices.Equal(a.Forks, r.Forks) {
 		m.update(func(r *record) { r.Forks = a.Forks })

@@ -24,11 +24,10 @@ var errWouldRefuse = errors.New("ERR This replica's disk is failing, and as a ma
 type fitness int
 
 const (
-	healthy      fitness = iota
-	olderVersion         // it does not say how it is
-	stopping             // it has been asked to stop too
-	diskFailing          // it declines if it would refuse decisions
-	doubtful             // it has not answered yet, may be stalling, or lacks the keys
+	healthy     fitness = iota
+	stopping            // it has been asked to stop too
+	diskFailing         // it declines if it would refuse decisions
+	doubtful            // it has not answered yet, may be stalling, or lacks the keys
 )
 
 // HandOver has a replica take over from this master, which is about to end. It prefers one whose disk
@@ -72,12 +71,19 @@ func (m *Member) sortByFitness(ctx context.Context, replicas []*cluster.Node) {
 	slices.SortStableFunc(replicas, func(a, b *cluster.Node) int { return cmp.Compare(known[a.ID], known[b.ID]) })
 }
 
+// askHealth returns an answer with a Health, or an error.
+func (m *Member) askHealth(ctx context.Context, n *cluster.Node) (*answer, error) {
+	a, err := m.ask(ctx, n, &request{Health: true})
+	if err == nil && a.Health == nil {
+		return nil, cmp.Or(a.err(), errors.New("the node does not say how it is"))
+	}
+	return a, err
+}
+
 func (m *Member) askFitness(ctx context.Context, replica *cluster.Node) fitness {
-	switch a, err := m.ask(ctx, replica, &request{Health: true}); {
+	switch a, err := m.askHealth(ctx, replica); {
 	case err != nil:
 		return doubtful
-	case a.Health == nil:
-		return olderVersion
 	case !a.Health.IsCopy, a.Health.IsSlow:
 		return doubtful
 	case a.Health.DiskFails:
@@ -95,7 +101,7 @@ func (m *Member) IsReplaced(ctx context.Context) bool {
 	return slices.ContainsFunc(current.Replicas(self), func(replica *cluster.Node) bool {
 		ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 		defer cancel()
-		a, err := m.ask(ctx, replica, &request{Health: true})
+		a, err := m.askHealth(ctx, replica)
 		return err == nil && a.Index > current.Index &&
 			slices.ContainsFunc(a.Nodes, func(n cluster.Node) bool { return n.ID == self && n.Master == replica.ID })
 	})

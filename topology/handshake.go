@@ -9,29 +9,20 @@ import (
 	"strconv"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/version"
 )
 
 // This file has the handshake with which every bus connection begins. An address says nothing about
 // who answers at it, so both ends state who they are, and each checks the other.
 
-// busVersion is the version of the bus protocol that this program speaks. A node uses what a version
-// adds only with peers that have stated it.
-//
-//	1  Release 0.2.0. It sends no greeting, and answers Hello with its node ID alone.
-//	2  Greetings, Raft on the greeted connection, address lists and recovery.
-//	3  Cargo with strings.
-//	4  Release 0.8.0, whose nodes keep all databases. It adds no request.
+// busVersion is what 0.8.0 and all later releases state. They use the whole bus only with a peer that does.
+// A change of the protocol can go by greeting.Release instead.
 const busVersion = 4
 
-// stringsVersion is the first version that knows Cargo.Strings.
-const stringsVersion = 3
-
-// databasesVersion is the first version whose nodes load and serve other databases than 0.
-const databasesVersion = 4
-
-// A greeting says who is at one end of a connection. A peer of version 1 has only Node.ID.
+// A greeting says who is at one end of a connection. Release 0.2.0 sends none, and tells only its ID.
 type greeting struct {
 	Version    int
+	Release    string       `json:",omitempty"` // see releases.go
 	Node       cluster.Node // its ID and current address
 	Process    string       // differs after each start
 	Cluster    string       // empty while the node does not know its cluster's ID
@@ -44,7 +35,7 @@ func (m *Member) greeting(conn net.Conn, expects string) *greeting {
 	r, self := m.current.Load(), m.configuredAddress()
 	self.ID, self.Host = r.ID, cmp.Or(self.Host, localHost(conn), m.self(r.ID).Host)
 	return &greeting{
-		Version: busVersion, Node: self, Process: m.process,
+		Version: busVersion, Release: version.Number, Node: self, Process: m.process,
 		Cluster: r.Cluster, Generation: r.generation(), Expects: expects,
 	}
 }
@@ -55,24 +46,22 @@ func localHost(conn net.Conn) string {
 }
 
 // handshake connects to an address and exchanges greetings with whoever answers there. The caller
-// checks the answer, whose From is never nil. With wantsRaft, a peer that accepts this node speaks Raft
-// afterwards, unless it has version 1.
-func (m *Member) handshake(ctx context.Context, at *cluster.Node, wantsRaft bool) (*link, *answer, error) {
-	conn, err := m.open(ctx, at, forRequests)
+// checks the answer, whose From is never nil. The error is an OldNode if the peer is known to be one.
+func (m *Member) handshake(ctx context.Context, at *cluster.Node) (*link, *answer, error) {
+	conn, err := m.open(ctx, at)
 	if err != nil {
 		return nil, nil, err
 	}
 	l := newLink(conn)
-	a, err := l.ask(ctx, &request{Hello: true, From: m.greeting(conn, at.ID), Raft: wantsRaft})
+	a, err := l.ask(ctx, &request{Hello: true, From: m.greeting(conn, at.ID)})
+	if err == nil {
+		a.From = cmp.Or(a.From, &greeting{Node: cluster.Node{ID: a.ID, Host: at.Host, Port: at.Port}})
+		err = m.checkRelease(conn, a.From)
+	}
 	if err != nil {
 		_ = l.Close()
 		return nil, nil, err
 	}
-	if a.From == nil {
-		a.From = &greeting{Version: 1, Node: *at}
-		a.From.Node.ID = a.ID
-	}
-	l.version = a.From.Version
 	if a.IsAlone || !m.isPeer(a.From) {
 		return l, a, nil
 	}
@@ -81,7 +70,7 @@ func (m *Member) handshake(ctx context.Context, at *cluster.Node, wantsRaft bool
 		m.localHost.Store(&host)
 	}
 	r := m.current.Load()
-	if a.From.Version > 1 && a.From.Generation != r.generation() {
+	if a.From.Generation != r.generation() {
 		m.otherGenerations.Add(1)
 	}
 	switch {
@@ -110,7 +99,6 @@ func (m *Member) answerHello(conn net.Conn, peer *greeting, q *request) *answer 
 // which would otherwise each have to time out if the old address drops packets.
 func (m *Member) notePeer(conn *knownConn, peer *greeting) {
 	m.book.set(peer.Node)
-	m.versions.Store(peer.Node.ID, peer.Version)
 	for _, stale := range conn.identify(peer.Node.ID, peer.Process) {
 		_ = stale.Close()
 	}
@@ -126,15 +114,14 @@ func (m *Member) isPeer(peer *greeting) bool {
 	case r.Cluster != "" && peer.Cluster != "":
 		return r.Cluster == peer.Cluster
 	}
-	isJoining := r.Map.Index == 0 && peer.Version == 1
-	return peer.Expects == r.ID || m.find(peer.Node.ID) != nil || isJoining
+	return peer.Expects == r.ID || m.find(peer.Node.ID) != nil
 }
 
 // accepts reports whether a node that has dialed this one may use the connection for anything but
 // getting to know it.
 func (m *Member) accepts(peer *greeting) bool {
 	r := m.current.Load()
-	return (peer.Expects == r.ID || peer.Version == 1) && m.isPeer(peer) && peer.Generation == r.generation()
+	return peer.Expects == r.ID && m.isPeer(peer) && peer.Generation == r.generation()
 }
 
 // ErrWrongNode means that an address leads to another node than the one that was wanted, or to one

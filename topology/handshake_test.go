@@ -2,7 +2,6 @@ package topology
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"testing"
 
@@ -77,18 +76,19 @@ func TestWrongNode(t *testing.T) {
 		a, d := members[0], members[3]
 		expectRefused := func(at cluster.Node) {
 			t.Helper()
-			for _, wantsRaft := range []bool{false, true} {
-				if _, _, err := a.openChecked(t.Context(), &at, wantsRaft); !errors.Is(err, ErrWrongNode) {
-					t.Errorf("raft %t: %v", wantsRaft, err)
-				}
+			if _, _, err := a.openChecked(t.Context(), &at); !errors.Is(err, ErrWrongNode) {
+				t.Errorf("openChecked: %v", err)
 			}
 			if _, err := a.Connect(t.Context(), &at, nil); !errors.Is(err, ErrWrongNode) {
 				t.Errorf("Connect: %v", err)
 			}
 			// The other end checks too.
-			l, _, err := a.handshake(t.Context(), &at, false)
+			l, _, err := a.handshake(t.Context(), &at)
 			if err != nil {
 				t.Fatal(err)
+			}
+			if got, err := l.ask(t.Context(), &request{Hello: true, From: a.greeting(l, at.ID), Raft: true}); err != nil || got.err() == nil {
+				t.Fatalf("the wrong node answers a request for Raft with %+v, %v", got, err)
 			}
 			if _, err := l.ask(t.Context(), &request{Message: &Message{}}); err == nil || len(n.heard) > 0 {
 				t.Error("the wrong node takes a message")
@@ -121,28 +121,6 @@ func TestConnectNoticesReplacement(t *testing.T) {
 			})
 			if (err != nil) != isReplaced {
 				t.Errorf("replaced %t: %v", isReplaced, err)
-			}
-		}
-	})
-}
-
-// TestVersionOnePeer: a node that sends no greeting is served only if it is a member.
-func TestVersionOnePeer(t *testing.T) {
-	inFakeTime(t, func(t *testing.T) {
-		n := newNetwork(t)
-		n.startVoters("ab", 1)
-		for letter, isServed := range map[string]bool{"b": true, "x": false} {
-			conn, err := n.dial(portOf(letter), new(addressOf("a")))
-			if err != nil {
-				t.Fatal(err)
-			}
-			fmt.Fprintf(conn, "%c%s", forRequests, idOf(letter))
-			l := newLink(conn)
-			if a, err := l.ask(t.Context(), &request{Hello: true}); err != nil || a.ID != idOf("a") {
-				t.Errorf("%s asks who is there: %+v, %v", letter, a, err)
-			}
-			if _, err := l.ask(t.Context(), &request{Message: &Message{}}); (err == nil) != isServed {
-				t.Errorf("%s sends a message: %v", letter, err)
 			}
 		}
 	})

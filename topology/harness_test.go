@@ -62,6 +62,8 @@ type network struct {
 	timeout time.Duration      // for how long a node must be silent to have failed
 	cargo   map[string]string  // the slots of which each member has taken in a key
 	carried func(slot int)     // called before a key is sent
+
+	greetings sync.Map // what a member writes in place of ownGreeting, by port
 }
 
 func newNetwork(t testing.TB) *network {
@@ -162,12 +164,31 @@ func (c meteredConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// A disguisedConn writes another greeting. Each request and each answer is one write.
+type disguisedConn struct {
+	net.Conn
+	greeting string
+}
+
+func (c disguisedConn) Write(b []byte) (int, error) {
+	_, err := c.Conn.Write([]byte(strings.Replace(string(b), ownGreeting, c.greeting, 1)))
+	return len(b), err
+}
+
+// endOf returns conn as the member with a port uses it.
+func (n *network) endOf(port int, conn net.Conn) net.Conn {
+	if greeting, ok := n.greetings.Load(port); ok {
+		conn = disguisedConn{conn, greeting.(string)}
+	}
+	return meteredConn{conn, &n.sent}
+}
+
 // carry sends one key for each slot, with the slot as its name.
-func (n *network) carry(slots []cluster.Range, ship func(keys []Key) error) error {
+func (n *network) carry(slots []cluster.Range, ship func(keys []Key, strings []StringKey) error) error {
 	for _, r := range slots {
 		for slot := r.First; slot <= r.Last; slot++ {
 			n.carried(slot)
-			if err := ship([]Key{{Name: fmt.Append(nil, slot)}}); err != nil {
+			if err := ship([]Key{{Name: fmt.Append(nil, slot)}}, nil); err != nil {
 				return err
 			}
 		}
@@ -194,8 +215,8 @@ func (n *network) dial(from int, to *cluster.Node) (net.Conn, error) {
 		return near, nil
 	}
 	n.conns[from], n.conns[reached] = append(n.conns[from], near), append(n.conns[reached], far)
-	go other.Serve(meteredConn{far, &n.sent})
-	return meteredConn{near, &n.sent}, nil
+	go other.Serve(n.endOf(reached, far))
+	return n.endOf(from, near), nil
 }
 
 // setCut cuts a member off, or connects it again.

@@ -138,10 +138,7 @@ func (m *Member) carry(slots []cluster.Range, ship func(keys []Key, strings []St
 	if err := m.checkMove(); err != nil {
 		return err
 	}
-	if m.options.CarryValues != nil {
-		return m.options.CarryValues(slots, ship)
-	}
-	return m.options.Carry(slots, func(keys []Key) error { return ship(keys, nil) })
+	return m.options.Carry(slots, ship)
 }
 
 // ship has a node take in keys.
@@ -166,9 +163,6 @@ func (m *Member) takeIn(ctx context.Context, cargo *Cargo) error {
 	}
 	if cargo.Job != "" && !m.MayDecide() { // after a restart, a replica that lacks the keys may be about to take over
 		return errors.New("ERR The target may not decide now")
-	}
-	if len(cargo.Strings) > 0 && m.options.CarryValues == nil {
-		return fmt.Errorf("%w: it has only TATs", ErrStringsRefused)
 	}
 	return m.options.TakeIn(cargo)
 }

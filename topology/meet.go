@@ -28,7 +28,10 @@ func (m *Member) meet(ctx context.Context, other *cluster.Node) error {
 		return err
 	}
 	defer m.ends()
-	l, hello, err := m.handshake(ctx, other, false)
+	l, hello, err := m.handshake(ctx, other)
+	if _, isOld := errors.AsType[OldNode](err); isOld {
+		return fmt.Errorf("ERR %w", err)
+	}
 	if err != nil {
 		return fmt.Errorf("ERR The node at %s:%d can't be reached: %w", other.Host, other.Port, err)
 	}
@@ -89,7 +92,7 @@ func (m *Member) join(ctx context.Context, l *link, host string, hello *answer) 
 		}
 		m.lease.begin(bootTime() + me.Lease) // nobody can take over from a node that is alone
 		m.start(g)
-	} else if before.Cluster != "" && before.Cluster != hello.From.Cluster && hello.From.Version > 1 {
+	} else if before.Cluster != "" && before.Cluster != hello.From.Cluster {
 		return errors.New("ERR This node is waiting to be added to another cluster: meet that again, or send CLUSTER RESET HARD")
 	}
 	joins := &cluster.Change{Action: cluster.Join, Joins: &me, Slots: before.Map.Slots(me.ID)}

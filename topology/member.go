@@ -37,16 +37,13 @@ type Options struct {
 	// Vacates reports whether this server has no keys of a slot any more. It goes by the latest map.
 	Vacates func(slot int) bool
 	// Carry has all calls on slots wait, until Release, and then calls ship with all their keys, some at a time.
-	Carry func(slots []cluster.Range, ship func(keys []Key) error) error
-	// CarryValues is Carry for a server that has strings too, and is used instead if it is set. Without
-	// it, a cargo with strings is refused before TakeIn sees it.
-	CarryValues func(slots []cluster.Range, ship func(keys []Key, strings []StringKey) error) error
+	Carry func(slots []cluster.Range, ship func(keys []Key, strings []StringKey) error) error
 	// Release lets the calls go on by the latest map.
 	Release func()
 	// TakeIn stores keys. It goes by the latest map.
 	TakeIn func(cargo *Cargo) error
-	// HearDigest, if set, takes another node's digest and returns this server's: see ExchangeDigests.
-	HearDigest func(from *cluster.Node, digest string) (own string)
+	// Digest, if set, returns the digest of this server's policies. A node of 1.0.0 asks for it.
+	Digest func() string
 	// HearProfile and Profile, if both are set, take another node's profile and return this one's: see
 	// ExchangeProfiles.
 	HearProfile func(from *cluster.Node, profile string)
@@ -80,7 +77,7 @@ type Member struct {
 	messages chan *Message // for other nodes
 	turn     chan struct{} // held by whoever makes it alone or not, or changes what a lone member knows
 
-	versions  sync.Map // the bus version in each node's last greeting, by ID
+	releases  releases
 	briefings briefings
 	pauses    atomic.Uint64                     // grows with each pause for a replica; see resumeLater
 	promotion atomic.Int32                      // see forks.go

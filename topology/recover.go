@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -108,7 +109,7 @@ func (m *Member) tryRecovery(ctx context.Context, preferred string) error {
 		return nil
 	}
 	survivors := map[string]*survivor{}
-	before := m.otherGenerations.Load()
+	before, began := m.otherGenerations.Load(), bootTime()
 	answers := m.askAll(ctx, surveyTimeout, &request{Survey: true})
 	// A node that is just changing its generation is not lost, though it can't answer.
 	isChanging := m.otherGenerations.Load() != before
@@ -118,12 +119,13 @@ func (m *Member) tryRecovery(ctx context.Context, preferred string) error {
 			survivors[id] = a.Survivor
 		}
 	}
-	hasOlderVersions := len(survivors) < len(answers)
+	// An older node may be in a majority that goes on deciding, and would never hear of the recovery.
+	old := slices.DeleteFunc(m.releases.refusedSince(began), func(n OldNode) bool { return m.find(n.id) == nil })
 	survivors[g.self] = m.describeSurvivor(g)
 	latest := mostRecent(survivors)
 	votes := func(id raft.ServerID) bool {
 		s := survivors[string(id)]
-		return s != nil && !s.LacksLog || s == nil && answers[string(id)] != nil
+		return s != nil && !s.LacksLog
 	}
 	maps.DeleteFunc(survivors, func(id string, _ *survivor) bool { return latest.Map.Node(id) == nil })
 	switch {
@@ -133,8 +135,8 @@ func (m *Member) tryRecovery(ctx context.Context, preferred string) error {
 		return errors.New("ERR This node is not a member of the cluster")
 	case isMajority(latest.Servers, votes):
 		return nil
-	case hasOlderVersions:
-		return errors.New("ERR A surviving node has a version that can't recover a cluster: upgrade it first")
+	case len(old) > 0:
+		return fmt.Errorf("ERR %w", old[0])
 	}
 	var reports []cluster.Report
 	for _, s := range survivors {

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -12,19 +13,13 @@ import (
 func (m *Member) Serve(from net.Conn) {
 	conn := m.conns.add(from, true)
 	var head [1 + idBytes]byte
-	if _, err := io.ReadFull(conn, head[:]); err != nil {
+	if _, err := io.ReadFull(conn, head[:]); err != nil || head[0] != firstByte {
 		_ = conn.Close()
 		return
 	}
-	peer := &greeting{Version: 1, Node: cluster.Node{ID: string(head[1:])}}
+	peer := &greeting{Node: cluster.Node{ID: string(head[1:])}}
 	conn.identify(peer.Node.ID, "")
-	var g *group
-	switch head[0] {
-	case forRaft:
-		g = m.groupFor(peer)
-	case forRequests:
-		g = m.serveRequests(conn, peer)
-	}
+	g := m.serveRequests(conn, peer)
 	if g == nil {
 		_ = conn.Close()
 		return
@@ -49,10 +44,16 @@ func (m *Member) serveRequests(conn *knownConn, peer *greeting) (handTo *group) 
 		if err != nil {
 			return nil
 		}
+		peer = cmp.Or(q.From, peer)
+		m.releases.readProfile(peer, q.Profile)
+		tooOld := m.checkRelease(conn, peer)
 		a := &answer{}
 		switch {
+		case tooOld != nil:
+			a = m.answerHello(conn, peer, &request{}) // or it would report a wrong node instead of the reason
+			a.Refused = "ERR " + tooOld.Error()
 		case q.From != nil:
-			if peer = q.From; m.isPeer(peer) {
+			if m.isPeer(peer) {
 				m.notePeer(conn, peer)
 			}
 			if a = m.answerHello(conn, peer, q); !q.Raft {
@@ -64,15 +65,15 @@ func (m *Member) serveRequests(conn *knownConn, peer *greeting) (handTo *group) 
 		case q.Hello && (peer.Expects == "" || m.accepts(peer)):
 			a = m.answerHello(conn, peer, q)
 		case q.Digest != "" && m.accepts(peer):
-			a.Digest = m.hearDigest(peer.Node.ID, q.Digest)
+			if m.options.Digest != nil {
+				a.Digest = m.options.Digest()
+			}
 		case q.Profile != "" && m.accepts(peer):
 			if m.hearProfile(peer.Node.ID, q.Profile) {
 				a.Profile = m.options.Profile()
 			}
 		case q.Recovery != nil && m.isPeer(peer):
 			m.supersede(q.Recovery)
-		case q.Join != nil && peer.Generation != m.current.Load().generation() && peer.Version == 1:
-			a.Refused = "ERR This cluster has been recovered, which the new node's version does not support: upgrade it first"
 		case q.Join != nil, q.Invite != nil, q.isLeaving(peer.Node.ID), m.accepts(peer):
 			a = m.answer(q)
 		default:
@@ -139,9 +140,6 @@ func (m *Member) answer(q *request) *answer {
 	case q.Change != nil:
 		if m.group.Load() == nil { // it was reset, so the asker is to try another node
 			return answerOf(0, errNoLeader)
-		}
-		if q.Change.Action == cluster.Address && q.Change.Joins != nil {
-			m.book.add([]cluster.Node{*q.Change.Joins}) // version 1 has no other way to say where it is
 		}
 		return answerOf(m.propose(ctx, q.Change, q.Relayed))
 	}

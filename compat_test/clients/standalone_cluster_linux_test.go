@@ -39,7 +39,6 @@ type portNode struct {
 	harness.StoreNode
 	folder                      string
 	standalonePort, metricsPort int
-	oldProgram                  string      // runs in place of today's server, without the port
 	unlisted                    atomic.Bool // it gets no new connections, like a pod that is not ready
 }
 
@@ -54,12 +53,8 @@ func newPortCluster(t *testing.T) (c *portCluster, addresses []string) {
 	return c, addresses
 }
 
-// startPortCluster runs oldPrograms on the first nodes.
-func startPortCluster(t *testing.T, oldPrograms ...string) *portCluster {
+func startPortCluster(t *testing.T) *portCluster {
 	c, addresses := newPortCluster(t)
-	for i, program := range oldPrograms {
-		c.nodes[i].oldProgram = program
-	}
 	policies := filepath.Join(t.TempDir(), "policies.conf")
 	harness.WriteText(t, policies, portPolicies)
 	c.arguments = []string{
@@ -90,12 +85,10 @@ func absolute(t *testing.T, path string) string {
 
 // start starts a node, which outlasts subtests.
 func (c *portCluster) start(n *portNode) {
-	t, program := c.t, n.oldProgram
+	t := c.t
 	arguments := slices.Concat(c.arguments, []string{"--dir", n.folder, "--port", fmt.Sprint(n.Port), "--metrics-port", fmt.Sprint(n.metricsPort)})
-	if program == "" {
-		program, arguments = harness.Binary(t, false), append(arguments, "--standalone-port", fmt.Sprint(n.standalonePort))
-	}
-	p := harness.LaunchCommand(t, testenv.Command(program, arguments...), n.Port)
+	arguments = append(arguments, "--standalone-port", fmt.Sprint(n.standalonePort))
+	p := harness.LaunchCommand(t, testenv.Command(harness.Binary(t, false), arguments...), n.Port)
 	n.Process, n.Client = p, harness.GoRedis(t, p, func(o *redis.Options) { o.Password = c.password })
 	t.Cleanup(func() {
 		if t.Failed() {

@@ -6,10 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/oldrelease"
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
@@ -185,42 +182,6 @@ func TestSyncOnStandalonePort(t *testing.T) {
 			return
 		default:
 			changeAll(t)
-		}
-	}
-}
-
-// withoutPort is 0.6.0, the last release without standalone-port.
-const withoutPort = "8be4364"
-
-// TestStandalonePortDuringUpgrade turns the port on node by node. It works whenever the master has been
-// upgraded, and otherwise says what to do.
-func TestStandalonePortDuringUpgrade(t *testing.T) {
-	testenv.SkipUnlessAll(t)
-	t.Parallel()
-	old := oldrelease.Server(t, withoutPort)
-	c := startPortCluster(t, old, old, old)
-	var clients []*redis.Client
-	var allowed int64
-	for upgraded, n := range c.nodes {
-		n.oldProgram = ""
-		c.restart(t, n)
-		clients = append(clients, harness.GoRedis(t, n.Process, func(o *redis.Options) { o.Addr = testenv.Address(n.standalonePort) }))
-		for i, master := range c.nodes {
-			c.handOver(t, master)
-			for j, client := range clients {
-				what := fmt.Sprintf("node %d gives the right answer under master %d", j, i)
-				harness.WaitFor(t, what, func() bool {
-					reply, err := client.Do(t.Context(), "CL.THROTTLE", "key", 99, 1, 3600).Int64Slice()
-					if err != nil {
-						return i > upgraded && strings.Contains(err.Error(), "its version has no standalone-port")
-					}
-					allowed++
-					if i > upgraded || reply[2] != 100-allowed {
-						t.Fatalf("call %d, through node %d to master %d: %v", allowed, j, i, reply)
-					}
-					return true
-				})
-			}
 		}
 	}
 }

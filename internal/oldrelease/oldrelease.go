@@ -13,6 +13,14 @@ import (
 // Last is the commit of the last release.
 const Last = "61873ffc"
 
+// These releases are too old for a cluster of today's nodes, which recognize each in another way.
+const (
+	NamedInProfile = "cf119655" // 0.9.0
+	NoProfile      = "4c0dd91f" // 0.8.0
+	OlderBus       = "5b619c79" // 0.7.0
+	NoGreeting     = "09dd83c"  // 0.2.0
+)
+
 // Source returns a folder with the files of a commit. All tests of a package share it.
 func Source(t testing.TB, commit string) string {
 	t.Helper()

@@ -68,8 +68,8 @@ func TestReleasesAreGuarded(t *testing.T) {
 		}
 	}
 	for path, want := range map[string]string{
-		"internal/oldrelease/oldrelease.go":       fmt.Sprintf("Last = %q", all[0].commit),
-		"internal/suites/upgrade/clients_test.go": fmt.Sprintf("{%q, %q,", all[0].number, all[0].commit),
+		"internal/oldrelease/oldrelease.go": fmt.Sprintf("Last = %q", all[0].commit),
+		"internal/version/doc.go":           fmt.Sprintf("Previous = %q", all[0].number),
 	} {
 		if !strings.Contains(read(t, path), want) {
 			t.Errorf("%s lacks %q", path, want)

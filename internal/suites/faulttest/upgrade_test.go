@@ -16,26 +16,19 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// releaseWithoutStrings is 0.2.0, the oldest release from which a cluster upgrades. It has no policies either.
-const releaseWithoutStrings = "09dd83c"
-
 // Like all clusters here, this one has a password and replication users with minimal permissions.
 func TestRollingUpgrade(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	t.Run("same version", func(t *testing.T) { testRollingUpgrade(t, currentBinary(t), true, true) })
-	for prefix, commit := range map[string]string{"": oldrelease.Last, "0.2.0 ": releaseWithoutStrings} {
-		for name, oldLeads := range map[string]bool{"old leader": true, "new leader": false} {
-			t.Run(prefix+name, func(t *testing.T) {
-				testRollingUpgrade(t, oldrelease.Server(t, commit), oldLeads, commit != releaseWithoutStrings)
-			})
-		}
+	t.Run("same version", func(t *testing.T) { testRollingUpgrade(t, currentBinary(t), true) })
+	for name, oldLeads := range map[string]bool{"old leader": true, "new leader": false} {
+		t.Run(name, func(t *testing.T) { testRollingUpgrade(t, oldrelease.Server(t, oldrelease.Last), oldLeads) })
 	}
 }
 
 // testRollingUpgrade stops halfway to use the mixed cluster under an old or a new leader. In the end it
-// goes back to the old version, unless that has no strings.
-func testRollingUpgrade(t *testing.T, old string, oldLeads, oldHasStrings bool) {
+// goes back to the old version.
+func testRollingUpgrade(t *testing.T, old string, oldLeads bool) {
 	t.Parallel()
 	leaderBinary := currentBinary(t)
 	if oldLeads {
@@ -45,24 +38,16 @@ func testRollingUpgrade(t *testing.T, old string, oldLeads, oldHasStrings bool) 
 	for _, n := range c.nodes {
 		n.binary, n.config = old, append(n.config, "cluster-node-timeout 2000")
 	}
-	var others []kind
-	if oldHasStrings {
-		others = append(slices.Clone(stringKinds), planned)
-		c.addPolicyFile()
-	}
+	c.addPolicyFile()
 	c.create()
-	if oldHasStrings {
-		c.assignPlans()
-	}
-	l := c.startLoad(others...)
+	c.assignPlans()
+	l := c.startLoad(append(slices.Clone(stringKinds), planned)...)
 	l.lossless.Store(true)
 	check := func() {
 		t.Helper()
 		c.settle()
 		l.verify()
-		if oldHasStrings {
-			c.checkPlans()
-		}
+		c.checkPlans()
 	}
 	install := func(binary string, nodes ...*node) {
 		for _, n := range nodes {
@@ -91,10 +76,6 @@ func testRollingUpgrade(t *testing.T, old string, oldLeads, oldHasStrings bool) 
 			check()
 		}
 	}
-	if !oldHasStrings {
-		c.checkStringsStay(c.master(1), c.master(0), c.tags(slotsPerShard + 1)[slotsPerShard*c.shards+1])
-		check()
-	}
 	for range 2 {
 		replica := c.replica(2)
 		c.step("--- planned failover to %v", replica)
@@ -116,9 +97,86 @@ func testRollingUpgrade(t *testing.T, old string, oldLeads, oldHasStrings bool) 
 	l.lossless.Store(true)
 
 	install(currentBinary(t), without(c.nodes, first...)...)
-	if oldHasStrings && old != currentBinary(t) {
+	if old != currentBinary(t) {
 		install(old, c.nodes...)
 	}
+}
+
+// TestSkippedRelease begins a rolling upgrade from a release that is too old. The upgraded node says why
+// it stays out, and the others go on. Both ways out that the manual gives keep all counts.
+func TestSkippedRelease(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	releases := []struct{ commit, name string }{
+		{oldrelease.NamedInProfile, "0.9.0"}, {oldrelease.OlderBus, "0.7.0 or earlier"},
+		{oldrelease.NoProfile, "0.8.0"}, {oldrelease.NoGreeting, "0.7.0 or earlier"},
+	}
+	for _, old := range releases[:testenv.Size(2, len(releases))] {
+		t.Run(old.commit, func(t *testing.T) { testSkippedRelease(t, old.commit, old.name) })
+	}
+}
+
+func testSkippedRelease(t *testing.T, commit, release string) {
+	t.Parallel()
+	c := newCluster(t, settings{shards: 1, replicas: 2, appendfsync: "everysec"})
+	for _, n := range c.nodes {
+		n.binary, n.config = oldrelease.Server(t, commit), append(n.config, "cluster-node-timeout 2000")
+	}
+	c.create()
+	l := c.startLoad()
+	l.lossless.Store(true)
+	install := func(binary string, nodes ...*node) {
+		c.step("--- restart %v with %s", nodes, binary)
+		stop(syscall.SIGTERM, nodes...)
+		for _, n := range nodes {
+			n.binary = binary
+			n.start()
+		}
+	}
+
+	upgraded, refusal := c.master(0), "runs "+release+". Upgrade one release at a time"
+	install(currentBinary(t), upgraded)
+	awaitRefusal := func(n *node) {
+		eventually(t, n.name+" to log the refusal", func() error {
+			if !strings.Contains(n.log(), refusal) {
+				return fmt.Errorf("its log lacks %q", refusal)
+			}
+			return nil
+		})
+	}
+	awaitRefusal(upgraded)
+	must(t, upgraded.reports("INFO health", "old_node", "which runs "+release))
+	if _, err := upgraded.try("CLUSTER FAILOVER TAKEOVER"); !strings.Contains(fmt.Sprint(err), refusal) {
+		t.Fatalf("a takeover by the new node gets %v, want %q", err, refusal)
+	}
+	before, _, _ := l.check()
+	eventually(t, "the old nodes to go on deciding", func() error {
+		if admitted, _, _ := l.check(); admitted < before+10*len(l.keys) {
+			return fmt.Errorf("%d calls were admitted", admitted-before)
+		}
+		return nil
+	})
+	if upgraded.ready() == nil {
+		t.Fatal("the new node is ready, so a rollout would go on")
+	}
+
+	install(oldrelease.Server(t, oldrelease.Last), upgraded)
+	c.settle()
+	l.verify()
+
+	// One node is down while the others are stopped and upgraded, and returns with its old release.
+	late := without(c.nodes, upgraded, c.master(0))[0]
+	stop(syscall.SIGTERM, late)
+	install(currentBinary(t), without(c.nodes, late)...)
+	master := c.master(0)
+	late.start()
+	eventually(t, "the master to report the old node", func() error { return master.reports("INFO health", "old_node") })
+	if commit != oldrelease.NoGreeting { // which logs no reason
+		awaitRefusal(late)
+	}
+	install(currentBinary(t), late)
+	c.settle()
+	l.verify()
 }
 
 // addPolicyFile gives the nodes a policy in which only the plan allows the whole load.
@@ -155,38 +213,4 @@ func (c *cluster) checkPlans() {
 			return err
 		})
 	}
-}
-
-// checkStringsStay tries both ways of moving a slot with strings to a node that knows only TATs. The
-// slot is the source's, and has no keys yet.
-func (c *cluster) checkStringsStay(source, old *node, tag string) {
-	slot, keys := slotOf(tag), []string{keyOf(tag, bucket), keyOf(tag, sliding), keyOf(tag, counter)}
-	count := func(want int) {
-		for _, key := range keys {
-			if got, _ := ordinalOf(key, quotaLimit, source.do("%s", callOn(key, quotaLimit))); got != want {
-				c.t.Fatalf("%s has counted %d calls, want %d", key, got, want)
-			}
-		}
-	}
-	count(1)
-	old.do("CLUSTER MIGRATION IMPORT %d %d", slot, slot)
-	for _, n := range []*node{source, old} {
-		eventually(c.t, "the job to fail", func() error { return n.reports("CLUSTER MIGRATION STATUS ALL", "it has an older version") })
-	}
-	count(2)
-
-	old.do("CLUSTER SETSLOT %d IMPORTING %s", slot, source.id)
-	source.do("CLUSTER SETSLOT %d MIGRATING %s", slot, old.id)
-	for _, key := range keys[1:] {
-		_, err := source.try("MIGRATE %s %d %s 0 5000 AUTH2 migrate-%v %s", old.ip, c.network.port, key, source, password)
-		if !strings.Contains(fmt.Sprint(err), "an older version") {
-			c.t.Fatalf("MIGRATE of %s: %v", key, err)
-		}
-	}
-	if _, err := old.try("CLUSTER SETSLOT %d NODE %s", slot, old.id); !strings.Contains(fmt.Sprint(err), "still hold keys") {
-		c.t.Fatalf("the slot is given away with strings left: %v", err)
-	}
-	source.do("CLUSTER SETSLOT %d STABLE", slot)
-	old.do("CLUSTER SETSLOT %d STABLE", slot)
-	count(3)
 }

@@ -156,32 +156,9 @@ func TestBillingIsStoredAsBefore(t *testing.T) {
 		_, want := fixture(t, release, "billing")
 		c := start(t, setClock(t, dirWithPolicies(t, billingFile)), testenv.FreePort(t), strings.Fields(policyArgs)...)
 		c.script(billingCommands...)
-		hasExtra := regexp.MustCompile(`x\w+:\w+`).MatchString // TestTopUpsOnOldServer has these
+		hasExtra := regexp.MustCompile(`x\w+:\w+`).MatchString // 0.5.0 stored these without their period
 		compare(t, slices.DeleteFunc(c.policyKeys(), hasExtra), slices.DeleteFunc(want, hasExtra))
 	})
-}
-
-// TestTopUpsOnOldServer takes top-ups to 0.5.0, which applies and moves them, and back.
-func TestTopUpsOnOldServer(t *testing.T) {
-	testenv.SkipUnlessAll(t)
-	t.Parallel()
-	first := start(t, setClock(t, dirWithPolicies(t, billingFile)), testenv.FreePort(t), strings.Fields(policyArgs)...)
-	old := startBinary(t, oldrelease.Server(t, "6c4dbd8"), setClock(t, dirWithPolicies(t, billingFile)), policyArgs+" --replicaof 127.0.0.1 "+first.port)
-	old.await("master_link_status:up", "INFO")
-	first.script("CL.ASSIGN moved EXTRA api month 500 EXAT "+year2100, "CL.CHECK moved api 300", "CL.ASSIGN moved CYCLE 15",
-		"CL.ASSIGN later EXTRA api month 500", "CL.ASSIGN window EXTRA window n 50 EXAT "+year2100)
-	old.takeOver(first)
-	old.wantCheck("moved", "api 1", "allowed, 399 of 400/month:15")
-	old.wantCheck("window", "window 1", "allowed, 149 of 150/29220d window")
-	old.script("CL.USAGE moved", "CL.ASSIGN moved PLAN pro", "CL.ASSIGN later CYCLE 10")
-	old.wantExtraEnd("moved", "02-15")
-
-	c := start(t, setClock(t, dirWithPolicies(t, billingFile)), testenv.FreePort(t), strings.Fields(policyArgs+" --replicaof 127.0.0.1 "+old.port)...)
-	c.takeOver(old)
-	c.script("CL.ASSIGN moved EXTRA api month 600 EXAT " + year2100)
-	c.wantCheck("moved", "api 1", "allowed, 1398 of 1400/month:15")
-	c.wantCheck("later", "api 1", "allowed, 599 of 600/month:10")
-	c.wantExtraEnd("later", "02-10")
 }
 
 func TestBillingOfOldMaster(t *testing.T) {

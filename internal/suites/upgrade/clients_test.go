@@ -16,7 +16,6 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// clientPolicies uses spellings and rules that 0.4.0 cannot read.
 const clientPolicies = `
 api      month  100 per month
 api:pro  month  1k/month
@@ -86,15 +85,16 @@ var callsInOutage = []clientCall{
 	{"check both 30 api", "over for a while"},
 	{"check spelled 1500 api", "allowed"},
 	{"check max 5000 api", "allowed"},
+	{"check off 1 api", "over"},
 	{"check plain 1 trial", "allowed"},
 	{"check blocked 1 api", "blocked"},
 	{"check guesser 1 login", "blocked for a while"},
 	{"check stranger 1 login", "failed"},
 }
 
-// callsSinceReservations need the libraries of 0.5.0. The verbs that end in -rule take a rule, and
-// charge-late corrects a call of two days ago.
-var callsSinceReservations = []clientCall{
+// In callsWithReservations, the verbs that end in -rule take a rule, and charge-late
+// corrects a call of two days ago.
+var callsWithReservations = []clientCall{
 	{"reserve less 200 tokens", "allowed, tokens/total has 800, tokens/day has 300"},
 	{"settle less 50 tokens", "settled"},
 	{"check less 1 tokens", "allowed, tokens/total has 949, tokens/day has 449"},
@@ -123,9 +123,9 @@ var callsSinceReservations = []clientCall{
 	{"rule i 1 0/month", "over, own has 0"},
 }
 
-// callsSinceTickets need the libraries of 0.6.0. hold reserves a place in streams for the identity, and
+// In callsWithTickets, hold reserves a place in streams for the identity, and
 // the cost for the caller org. release settles the last hold that passed. charge-once always has one ID.
-var callsSinceTickets = []clientCall{
+var callsWithTickets = []clientCall{
 	{"hold alice 40 api", "allowed, streams/open has 0, api/month has 60"},
 	{"hold alice 10 api", "over for a while, streams/open has 0, api/month has 60"},
 	{"release alice 15 api", "settled"},
@@ -137,51 +137,31 @@ var callsSinceTickets = []clientCall{
 	{"charge-once payer 30 api", "allowed, api/month has 70"},
 }
 
-// clientReleases have the calls that only one release makes, or that it answers in its own way.
-var clientReleases = []struct {
-	number, commit       string
-	withServer, inOutage []clientCall
-}{
-	{"0.4.0", withoutCycles, nil, []clientCall{{"check off 1 api", "failed"}}},
-	{"0.5.0", "6c4dbd8", callsSinceReservations, []clientCall{{"check off 1 api", "over"}}},
-	{"0.6.0", "8be4364", slices.Concat(callsSinceReservations, callsSinceTickets), []clientCall{{"check off 1 api", "over"}}},
-	{"0.7.0", "5b619c79", slices.Concat(callsSinceReservations, callsSinceTickets), []clientCall{{"check off 1 api", "over"}}},
-	{"0.8.0", "4c0dd91f", slices.Concat(callsSinceReservations, callsSinceTickets), []clientCall{{"check off 1 api", "over"}}},
-	{"0.9.0", "cf119655", slices.Concat(callsSinceReservations, callsSinceTickets), []clientCall{{"check off 1 api", "over"}}},
-	{"1.0.0", "61873ffc", slices.Concat(callsSinceReservations, callsSinceTickets), []clientCall{{"check off 1 api", "over"}}},
-}
-
-// TestClientsOfOldRelease runs the libraries of each release against this server, and then without it.
+// TestClientsOfOldRelease runs the libraries of the last release against this server, and then without it.
 func TestClientsOfOldRelease(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	if clientReleases[len(clientReleases)-1].commit != oldrelease.Last {
-		t.Errorf("clientReleases lacks %s", oldrelease.Last)
-	}
-	for _, release := range clientReleases {
-		for language, program := range map[string]func(*testing.T, string) []string{"go": oldGo, "python": oldPython, "node": oldNode} {
-			t.Run(release.number+" "+language, func(t *testing.T) {
-				t.Parallel()
-				testClient(t, program(t, release.commit),
-					slices.Concat(callsWithServer, release.withServer), slices.Concat(callsInOutage, release.inOutage))
-			})
-		}
+	for language, program := range map[string]func(*testing.T, string) []string{"go": oldGo, "python": oldPython, "node": oldNode} {
+		t.Run(language, func(t *testing.T) {
+			t.Parallel()
+			testClient(t, program(t, oldrelease.Last))
+		})
 	}
 }
 
-func testClient(t *testing.T, program []string, withServer, inOutage []clientCall) {
+func testClient(t *testing.T, program []string) {
 	port := testenv.FreePort(t)
 	ask := startClient(t, append(program, "redis://"+testenv.Address(port)))
 	t.Run("with the server", func(t *testing.T) {
 		start(t, dirWithPolicies(t, clientPolicies), port, "--policy-file", "policies.conf").script(clientAssignments...)
 		waitFor(t, "the client to connect", func() bool { return !strings.Contains(ask("check first 1 api"), "without") })
-		for _, call := range withServer {
+		for _, call := range slices.Concat(callsWithServer, callsWithReservations, callsWithTickets) {
 			if got := ask(call.line); got != call.want {
 				t.Errorf("%s: got %q, want %q", call.line, got, call.want)
 			}
 		}
 	})
-	for _, call := range inOutage {
+	for _, call := range callsInOutage {
 		if got := ask(call.line); got != call.want+" without the server" {
 			t.Errorf("%s, in an outage: got %q, want %q", call.line, got, call.want)
 		}
@@ -226,11 +206,7 @@ func installed(t *testing.T, path, installer string) string {
 func oldGo(t *testing.T, commit string) []string {
 	main, err := filepath.Abs("testdata/clients/main.go")
 	check(t, err)
-	files := []string{main}
-	if commit != withoutCycles && commit != "6c4dbd8" {
-		files = append(files, filepath.Join(filepath.Dir(main), "tickets.go"))
-	}
-	return []string{oldrelease.Build(t, commit, "client", files...)}
+	return []string{oldrelease.Build(t, commit, "client", main)}
 }
 
 func oldPython(t *testing.T, commit string) []string {

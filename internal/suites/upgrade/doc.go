@@ -21,7 +21,7 @@
 // before the year 2050. Billing, tickets and resets were written with the store's clock in 2051,
 // so that they can hold a month's counters, top-ups and leases.
 //
-// At level all, the tests also take a release from git's history. Its server replicates with this
+// At level all, the tests also take the last release from git's history. Its server replicates with this
 // one, and its Go, Python and Node libraries call this one through the programs in testdata/clients.
 //
 // Never edit or regenerate a fixture: if one no longer opens, the server needs a migration. To add

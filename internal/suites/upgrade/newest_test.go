@@ -57,8 +57,8 @@ func TestFilesAfterOldServerForgotItsAOF(t *testing.T) {
 		kept := t.TempDir()
 		check(t, os.Rename(filepath.Join(dir, "dump.rdb.unloaded"), filepath.Join(kept, "dump.rdb")))
 		c.restore(kept)
+		if got := c.do("EXISTS", "a", "b").Text; got != "2" {
+			t.Errorf("after the restore, %s of the 2 keys are there", got)
+		}
 	})
-	if got := startBinary(t, binary, dir, "").do("EXISTS", "a", "b").Text; got != "2" {
-		t.Errorf("after going back, %s of the 2 keys are left", got)
-	}
 }

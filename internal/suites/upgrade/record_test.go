@@ -29,7 +29,7 @@ func hasStrings() bool { return !isFirstRelease() && *releaseFlag != "09dd83c" }
 func hasPolicies() bool { return hasStrings() && *releaseFlag != "a24c71a" }
 
 // hasBilling reports whether the binary has billing days and top-ups.
-func hasBilling() bool { return hasPolicies() && *releaseFlag != withoutCycles }
+func hasBilling() bool { return hasPolicies() && *releaseFlag != "236b8b6" }
 
 // hasTickets reports whether the binary has tickets, places and top-ups with a period.
 func hasTickets() bool { return hasBilling() && *releaseFlag != "6c4dbd8" }
@@ -42,7 +42,7 @@ func hasResets() bool { return hasTickets() && *releaseFlag != "8be4364" }
 func hasRevisions() bool { return hasResets() && *releaseFlag != "5b619c79" }
 
 // hasScripts reports whether the binary stores scripts.
-func hasScripts() bool { return hasRevisions() && *releaseFlag != withoutScripts }
+func hasScripts() bool { return hasRevisions() && *releaseFlag != "4c0dd91f" }
 
 // TestRecord has a release's binary write its fixtures. It refuses to replace existing ones.
 func TestRecord(t *testing.T) {

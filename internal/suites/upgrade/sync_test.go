@@ -16,20 +16,17 @@ import (
 	"github.com/cellserver/cellserver/internal/testenv"
 )
 
-// withFewColumns is 0.5.0, whose sync knows only id, plan and cycle, and whose server lacks LASTING.
-const withFewColumns = "6c4dbd8"
-
 func syncTo(c *client, out, faults io.Writer) plansync.Sync {
 	return plansync.Sync{Out: out, Errors: faults, Connect: func() (rueidis.Client, error) {
 		return storeconn.Open("redis://127.0.0.1:"+c.port, "", nil)
 	}}
 }
 
-// TestSyncReadsFilesAsBefore has both syncs list the changes for files that the old one accepts.
+// TestSyncReadsFilesAsBefore has both syncs list the changes for files that the last release accepts.
 func TestSyncReadsFilesAsBefore(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	binary := oldrelease.Server(t, withFewColumns)
+	binary := oldrelease.Server(t, oldrelease.Last)
 	old := startBinary(t, binary, dirWithPolicies(t, monthPolicy), policyArgs)
 	old.script("CL.ASSIGN a CYCLE 31@Asia/Tokyo", "CL.ASSIGN b PLAN pro", "CL.ASSIGN 1 PLAN pro EX 100000")
 	changeOrSummary := regexp.MustCompile(`(?m)^["\d].*`)
@@ -54,21 +51,4 @@ func TestSyncReadsFilesAsBefore(t *testing.T) {
 			t.Errorf("%q: %v\n%s%swant\n%s", file, err, &got, &faults, want)
 		}
 	}
-}
-
-func TestSyncWithServerThatLacksLasting(t *testing.T) {
-	testenv.SkipUnlessAll(t)
-	t.Parallel()
-	old := startBinary(t, oldrelease.Server(t, withFewColumns), dirWithPolicies(t, monthPolicy), policyArgs)
-	old.script("CL.ASSIGN a PLAN pro", "CL.ASSIGN b PLAN pro")
-	var refusals strings.Builder
-	sync := syncTo(old, io.Discard, &refusals)
-	const want = `line 2: "a", "b" were refused: plan: the server is too old to remove only a lasting plan: upgrade all nodes, and sync again` + "\n"
-	if err := sync.Run(strings.NewReader("id,plan\na,\nb,\nc,pro\n")); err == nil || refusals.String() != want {
-		t.Errorf("%v: %s", err, &refusals)
-	}
-	for _, id := range []string{"a", "b", "c"} {
-		old.wantCheck(id, "api 0", "allowed, 200 of 200/month")
-	}
-	check(t, sync.Run(strings.NewReader("id,plan\nfree,\nc,pro\n")))
 }

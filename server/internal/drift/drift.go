@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	// Interval is how often servers compare digests, and how long they wait for an answer.
-	Interval = 5 * time.Second
 	// Grace is how long a difference must last to count, since a new file does not reach all servers
 	// at once. It is also how long a server may be silent before it is forgotten.
 	Grace = 30 * time.Second
@@ -82,8 +80,8 @@ func describe(digest string) string {
 	return "digest " + digest
 }
 
-// Expire forgets the servers that have told no digest for Grace. It reports whether any are left.
-func (t *Tracker) Expire() (left bool) {
+// Expire forgets the servers that have told no digest for Grace.
+func (t *Tracker) Expire() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for address, d := range t.differences {
@@ -95,7 +93,6 @@ func (t *Tracker) Expire() (left bool) {
 		}
 		delete(t.differences, address)
 	}
-	return len(t.differences) > 0
 }
 
 // Differing returns the sorted addresses of the servers whose difference has lasted for Grace.

@@ -15,7 +15,7 @@ const (
 	exchangeInterval = 5 * time.Second
 	// ExchangeTimeout is how long they wait for an answer.
 	ExchangeTimeout = 2 * time.Second
-	// maxProfileAge ends a profile whose node has gone silent, or back to a release without profiles.
+	// maxProfileAge ends a profile whose node has gone silent.
 	maxProfileAge = 3 * exchangeInterval
 )
 
@@ -27,9 +27,9 @@ type heardProfile struct {
 
 var textSeed = maphash.MakeSeed()
 
-// Hear takes another node's profile, and ignores a text that is none. A loop may call it, so it does not
-// parse the same text again.
-func (w *Watch) Hear(name, text string) {
+// Hear takes another node's profile, and returns the digest of the policies in it, or "". It ignores a text
+// that is no profile. A loop may call it, so it does not parse the same text again.
+func (w *Watch) Hear(name, text string) (policies string) {
 	w.mu.Lock()
 	before, isKnown := w.heard[name]
 	w.mu.Unlock()
@@ -37,7 +37,7 @@ func (w *Watch) Hear(name, text string) {
 	if !isKnown || sum != before.sum {
 		p = new(profile)
 		if json.Unmarshal([]byte(text), p) != nil {
-			return
+			return ""
 		}
 	}
 	w.mu.Lock()
@@ -46,6 +46,7 @@ func (w *Watch) Hear(name, text string) {
 		w.heard = map[string]heardProfile{}
 	}
 	w.heard[name] = heardProfile{p, sum, w.Uptime()}
+	return p.Policies
 }
 
 func (w *Watch) withProfiles(all []Peer, now time.Duration) (peers []peer) {
@@ -69,8 +70,8 @@ func (w *Watch) Profile() string {
 	return encode(own)
 }
 
-// ProfileForReplica has only the problems, since a replica compares nothing. They are those of the last
-// sample, so that a loop does not have to compare users.
+// ProfileForReplica has only the problems and the policies, since a replica compares nothing else. They are
+// those of the last sample, so that a loop does not have to compare users.
 func (w *Watch) ProfileForReplica() string { return encode(w.forReplicas.Load()) }
 
 func encode(p *profile) string {
@@ -85,7 +86,7 @@ func (w *Watch) exchangeIfDue(state *State, e *exchanger) {
 		return
 	}
 	_, own, _ := w.evaluateState(state)
-	w.forReplicas.Store(&profile{Kinds: own.Kinds, IsDeciding: own.IsDeciding})
+	w.forReplicas.Store(&profile{Kinds: own.Kinds, Policies: own.Policies})
 	brief := *own
 	brief.Users = nil // a changed map is a new one
 	signature, now := fmt.Sprintf("%v %v %p %p", brief, state.Peers, own.Users, w.Config()), w.Uptime()

@@ -17,11 +17,11 @@ import (
 type profile struct {
 	Version        string
 	Kinds          []string // of its problems
-	IsDeciding     bool     // always true, which keeps a node of 0.9.0 from taking MOVED for a problem
 	NeverTakesOver bool
 	NeedsReplicas  int // to accept calls as a master
 	MaxClients     int
-	ListedNodes    int // in cluster-nodes
+	ListedNodes    int    // in cluster-nodes
+	Policies       string // their digest, for package drift
 	Settings       map[string]string
 	Users          map[string]user // those that are on
 }

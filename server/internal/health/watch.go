@@ -72,6 +72,7 @@ type State struct {
 	Failover Failover
 	Peers    []Peer
 	Clients  int
+	Policies string // their digest
 
 	Counters []Counter
 
@@ -109,7 +110,7 @@ func (w *Watch) evaluateState(state *State) (r Report, own *profile, peers []pee
 	findings := w.history.findings(now)
 	w.mu.Unlock()
 	own = &profile{
-		Version: version.Number, IsDeciding: true,
+		Version: version.Number, Policies: state.Policies,
 		NeverTakesOver: c.ReplicaPriority == 0 || c.ClusterEnabled && c.ClusterReplicaNoFailover,
 		NeedsReplicas:  c.SyncReplicas, MaxClients: c.MaxClients,
 		ListedNodes: len(strings.Fields(c.ClusterNodes)),

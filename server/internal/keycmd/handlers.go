@@ -14,8 +14,6 @@ type Env struct {
 	Shards *shard.Set
 	Config func() *config.Config
 	Events *notify.Notifier
-	// CheckDatabase returns why a client of standalone-port may not use a database, or nil.
-	CheckDatabase func(db int) error
 }
 
 // A Call is one command. It is passed by value, because a pointer would escape to the heap.

@@ -166,7 +166,7 @@ func copyKey(env *Env, c Call, w *resp.Writer) {
 			replace = true
 		case argv.Is(c.Args[i], "DB") && i+1 < len(c.Args):
 			i++
-			db, err := env.targetDB(c, c.Args[i])
+			db, err := env.ParseDB(c.Args[i])
 			if err != nil {
 				w.Error(err.Error())
 				return
@@ -201,7 +201,7 @@ func moveKey(env *Env, c Call, w *resp.Writer) {
 		w.Error("ERR MOVE is not allowed in cluster mode")
 		return
 	}
-	db, err := env.targetDB(c, c.Args[2])
+	db, err := env.ParseDB(c.Args[2])
 	if err != nil {
 		w.Error(err.Error())
 		return
@@ -239,15 +239,6 @@ func (env *Env) ParseDB(word []byte) (int, error) {
 		return 0, argv.ErrDBIndex
 	}
 	return int(n), nil
-}
-
-// targetDB is ParseDB for a database that is to get a key.
-func (env *Env) targetDB(c Call, word []byte) (int, error) {
-	db, err := env.ParseDB(word)
-	if err == nil && c.Standalone {
-		err = env.CheckDatabase(db)
-	}
-	return db, err
 }
 
 // remove deletes a key, tells of it, and reports whether it was there.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/replication"
-	"github.com/cellserver/cellserver/server/internal/drift"
 	"github.com/cellserver/cellserver/server/internal/identity"
 	"github.com/cellserver/cellserver/server/internal/process"
 	"github.com/cellserver/cellserver/topology"
@@ -116,7 +115,6 @@ func (f *Follower) converse(k *Link) error {
 	told := link.MasterDigest()
 	k.takesProfiles.Store(told != "")
 	k.refusesLogin.Store(false)
-	k.comparesDigests.Store(told != "" && (told != drift.None || self.Digest != drift.None))
 	for _, answer := range refused {
 		f.Log.Notice("(Non critical) Master does not understand %s", answer)
 	}

@@ -132,10 +132,9 @@ type Link struct {
 	ctx  context.Context // ends with the link
 	end  context.CancelFunc
 
-	wantsReclaimed  atomic.Bool // the master knows that it has to tell of reclaimed keys
-	comparesDigests atomic.Bool // the master tells its digest, and it or this server has policies
-	takesProfiles   atomic.Bool // the master may be of a release that does
-	refusesLogin    atomic.Bool // it did at the last exchange of profiles
+	wantsReclaimed atomic.Bool // the master knows that it has to tell of reclaimed keys
+	takesProfiles  atomic.Bool // the master is a cellserver
+	refusesLogin   atomic.Bool // it did at the last exchange of profiles
 
 	failover Failover // by which the other is to become a master first; nil: it is one
 

@@ -161,7 +161,7 @@ func TestLongStringsGoInBatches(t *testing.T) {
 			}
 			s.answer = func(string) string { return "-ERR the value is not a TAT" }
 			check(t, "refusal", s.move(`"" 0 0 KEYS`+names), "ERR Target instance replied with error: ERR the value is not a TAT"+
-				" (the target keeps no strings: it has limits-only or an older version)")
+				" (the target keeps no strings: it has limits-only)")
 			check(t, "only some are sent", len(s.received) < count, true)
 			check(t, "keys left after it", s.Shards.Len(0), count)
 

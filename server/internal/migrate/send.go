@@ -60,7 +60,7 @@ func (k *movingKey) needsAsking(m *Migration) bool { return k.deleted && m.inClu
 // refusal returns MIGRATE's reply if the target has answered the key's command with an error.
 func (k *movingKey) refusal(reply string) error {
 	if !k.value.IsTAT() && strings.HasPrefix(reply, "ERR the value is not a TAT") {
-		reply += " (the target keeps no strings: it has limits-only or an older version)"
+		reply += " (the target keeps no strings: it has limits-only)"
 	}
 	return targetError(reply)
 }

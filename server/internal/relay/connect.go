@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
-	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/linger"
 	"github.com/cellserver/cellserver/server/internal/peer"
 )
@@ -120,8 +119,6 @@ func explain(master *cluster.Node, err error) error {
 		return &refusal{Full, text}
 	case strings.HasPrefix(text, "DENIED "):
 		return &refusal{Denied, text}
-	case text == resp.WrongArity("cluster|bus"):
-		err = errors.New("its version has no standalone-port. Upgrade it, or fail over to an upgraded node")
 	case text != "":
 		err = fmt.Errorf("check masteruser and masterauth: %w", err)
 	}

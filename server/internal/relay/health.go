@@ -8,7 +8,6 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/slot"
-	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/peer"
 )
 
@@ -97,9 +96,8 @@ func (r *Relay) tryMaster(master *cluster.Node) error {
 		_ = link.Close() // the answer has come
 		return nil
 	}
-	// A master that is full answers, and no other node would do better. One whose version has no
-	// relays is replaced last in an upgrade, which must not wait for that.
-	if answer, _ := errors.AsType[peer.AnsweredError](err); answer == maxClientsReply || string(answer) == resp.WrongArity("cluster|bus") {
+	// A master that is full answers, and no other node would do better.
+	if answer, _ := errors.AsType[peer.AnsweredError](err); answer == maxClientsReply {
 		return nil
 	}
 	if ctx.Err() != nil {

@@ -3,8 +3,6 @@ package relay
 import (
 	"testing"
 	"time"
-
-	"github.com/cellserver/cellserver/resp"
 )
 
 func TestObstacle(t *testing.T) {
@@ -15,7 +13,6 @@ func TestObstacle(t *testing.T) {
 	}{
 		{"+OK", true, 0},
 		{"-" + maxClientsReply, true, 0},
-		{"-" + resp.WrongArity("cluster|bus"), true, 0},
 		{"-NOAUTH", false, 2},
 		{"-" + string(ErrNotMaster), true, 2},
 		{"-" + string(ErrNotMaster), false, 5}, // longer than any failover

@@ -17,7 +17,6 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/config"
 	"github.com/cellserver/cellserver/internal/respclient"
-	"github.com/cellserver/cellserver/resp"
 	"github.com/cellserver/cellserver/server/internal/fakenet"
 	"github.com/cellserver/cellserver/server/internal/network"
 	"github.com/cellserver/cellserver/server/internal/unittest"
@@ -171,14 +170,6 @@ func TestMemoryIsBounded(t *testing.T) {
 		f.expectAll(f.dial(), "-ERR max number of clients reached: relayed connections use their whole share of this node's memory\r\n")
 		f.Stop()
 		f.expectAll(waiting, "")
-	})
-}
-
-func TestMasterOfAnOlderRelease(t *testing.T) {
-	inFakeTime(t, func(f *fixture) {
-		client, _ := f.dial(), f.answer("-"+resp.WrongArity("cluster|bus"))
-		f.expectAll(client, "-ERR This node cannot relay to the master, node aaaaaaaa: its version has no standalone-port. "+
-			"Upgrade it, or fail over to an upgraded node\r\n")
 	})
 }
 

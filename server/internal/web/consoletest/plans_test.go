@@ -221,7 +221,7 @@ func expectDiffering(t *testing.T, want map[*testServer][]string) {
 	eventually(t, "the servers know who differs", func() bool {
 		all := true
 		for s, others := range want {
-			s.hooks.Clock.NotBefore(s.hooks.Clock.Now() + int64(drift.Interval))
+			s.hooks.Clock.NotBefore(s.hooks.Clock.Now() + int64(drift.Grace/6))
 			s.hooks.CompareDigests()
 			all = all && strings.HasSuffix(clients[s].run("CL.POLICY LIST"), fmt.Sprintf(`"differs" %q]`, others))
 		}

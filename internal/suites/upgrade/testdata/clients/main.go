@@ -27,27 +27,31 @@ func main() {
 	}
 }
 
-// since050 has the methods that 0.4.0 lacks, with which this file must compile too.
-type since050 interface {
-	ChargeAgo(context.Context, string, limiter.Policy, int64, time.Duration) limiter.Decision
-	ResetPolicies(context.Context, string, ...limiter.Policy) error
-}
-
 // reserved is the last decision, which settle corrects.
 var reserved limiter.Decision
 
-// laterVerbs is filled by files that only later releases can compile.
-var laterVerbs = map[string]func(l *limiter.Limiter, id string, cost int64, name string) string{}
+// held is the last hold that has passed, which release settles.
+var held *limiter.Reservation
 
 func answer(l *limiter.Limiter, verb, id string, cost int64, name string) string {
-	if later := laterVerbs[verb]; later != nil {
-		return later(l, id, cost, name)
-	}
 	switch verb {
+	case "hold":
+		r := l.Reserve(context.Background(), id, limiter.Policy{Name: "streams"}, limiter.Policy{Name: name, Key: "org", Cost: cost})
+		if r.Decision.Allowed {
+			held = r
+		}
+		return describe(r.Decision)
+	case "release":
+		if err := held.Set(cost); err != nil {
+			return err.Error()
+		}
+		return outcome("settled", held.Settle())
+	case "charge-once":
+		return describe(l.ChargeOnce(context.Background(), id, limiter.Policy{Name: name}, cost, "invoice"))
 	case "settle":
 		return outcome("settled", l.Settle(context.Background(), reserved, name, cost))
 	case "reset":
-		return outcome("reset", any(l).(since050).ResetPolicies(context.Background(), id, limiter.Policy{Name: name}))
+		return outcome("reset", l.ResetPolicies(context.Background(), id, limiter.Policy{Name: name}))
 	}
 	reserved = call(l, verb, id, cost, name)
 	return describe(reserved)
@@ -68,7 +72,7 @@ func call(l *limiter.Limiter, verb, id string, cost int64, name string) limiter.
 	case "charge":
 		return l.Charge(ctx, id, limiter.Policy{Name: name}, cost)
 	case "charge-late":
-		return any(l).(since050).ChargeAgo(ctx, id, limiter.Policy{Name: name}, cost, 48*time.Hour)
+		return l.ChargeAgo(ctx, id, limiter.Policy{Name: name}, cost, 48*time.Hour)
 	}
 	limit, err := limiter.ParseRule(name)
 	if err != nil {

@@ -31,7 +31,7 @@ with Limiter(sys.argv[1], timeout=60) as limiter:
             reservation = limiter.reserve(key, limit, cost=cost)
             try:
                 answer = describe(reservation.take().decision)
-            except cellserver.Refused as refused:  # not imported by name, since 0.4.0 lacks it
+            except cellserver.Refused as refused:
                 answer = describe(refused.decision)
         elif verb == "charge-once":
             answer = describe(limiter.charge(key, name, cost, id="invoice"))

@@ -8,44 +8,30 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/cellserver/cellserver/replication"
-	"github.com/cellserver/cellserver/server/internal/drift"
 	"github.com/cellserver/cellserver/server/internal/peer"
 )
-
-// ExchangeDigests tells the master the digest of this server's policies, and hears the master's.
-//
-// It uses a short connection of its own, since whatever a master sends on the link counts as stream.
-// It opens none unless the master has told a digest in the handshake, and one of the two has policies.
-func (f *Follower) ExchangeDigests(k *Link) {
-	if !k.IsUp() || !k.comparesDigests.Load() {
-		return
-	}
-	digest, err := f.ask(k, replication.DigestPrefix, f.Drift.Own())
-	if err != nil {
-		f.Log.Verbose("Could not compare the policies with the master's: %v", err)
-		return
-	}
-	f.Drift.Hear(k.Address(), digest)
-}
 
 // ProfilePrefix begins the capability, and the reply to it, that carry the profiles of package health.
 const ProfilePrefix = "cellserver-profile="
 
-// ExchangeProfiles is ExchangeDigests for a profile. It returns the master's, or "".
+// profileTimeout is how long a master may take to answer with its profile.
+const profileTimeout = 5 * time.Second
+
+// ExchangeProfiles tells a cellserver master this server's profile, and returns the master's, or "".
+//
+// It uses a short connection of its own, since whatever a master sends on the link counts as stream.
 func (f *Follower) ExchangeProfiles(k *Link, own string) string {
 	if !k.IsUp() || !k.takesProfiles.Load() {
 		return ""
 	}
-	profile, err := f.ask(k, ProfilePrefix, own)
+	profile, err := f.askProfile(k, own)
 	answer, _ := errors.AsType[peer.AnsweredError](err)
 	k.refusesLogin.Store(slices.ContainsFunc([]string{"WRONGPASS", "NOAUTH", "NOPERM", "ERR AUTH"},
 		func(start string) bool { return strings.HasPrefix(string(answer), start) }))
-	if profile == "+OK" { // up to 0.8.0
-		k.takesProfiles.Store(false)
-	}
-	if err != nil || profile == "+OK" {
+	if err != nil {
 		return ""
 	}
 	return profile
@@ -57,8 +43,8 @@ func (k *Link) Address() string { return net.JoinHostPort(k.Host, strconv.Itoa(k
 // RefusesLogin reports whether the link is up, although the master would refuse a new connection.
 func (k *Link) RefusesLogin() bool { return k.IsUp() && k.refusesLogin.Load() }
 
-func (f *Follower) ask(k *Link, prefix, own string) (string, error) {
-	ctx, cancel := context.WithTimeout(k.ctx, drift.Interval)
+func (f *Follower) askProfile(k *Link, own string) (string, error) {
+	ctx, cancel := context.WithTimeout(k.ctx, profileTimeout)
 	defer cancel()
 	conn, err := f.Dial(ctx, k.Address())
 	if err != nil {
@@ -74,6 +60,8 @@ func (f *Follower) ask(k *Link, prefix, own string) (string, error) {
 	if self.Address != "" {
 		words = append(words, "ip-address", self.Address)
 	}
-	reply, err := peer.Exchange(conn, in, append(words, "capa", prefix+own)...)
-	return strings.TrimPrefix(reply, "+"+prefix), err
+	// A master of 1.0.0 counts a difference only by the separate digest. The last capability gets the reply.
+	words = append(words, "capa", replication.DigestPrefix+self.Digest, "capa", ProfilePrefix+own)
+	reply, err := peer.Exchange(conn, in, words...)
+	return strings.TrimPrefix(reply, "+"+ProfilePrefix), err
 }
