@@ -14,9 +14,6 @@ type Applier struct {
 	// Renamed maps the names that rename-command gives to commands to their original ones, in lower case. A Redis that has
 	// renamed a command logs the new name, as the client sent it.
 	Renamed map[string]string
-	// Begin and End, if set, are called before the first and after the last command of a transaction, during its EXEC. End is
-	// called even after an error.
-	Begin, End func()
 	// Source says where the current commands come from, for Event.
 	Source any
 	// Shadow is empty at first. It may be replaced by the one that the history has had so far.

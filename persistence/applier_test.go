@@ -90,15 +90,13 @@ func TestApplier(t *testing.T) {
 		{"others", []string{"PUBLISH c m", "SET k", longName}, []string{"unknown: PUBLISH", "unknown: SET", "unknown: " + longName}, nil, nil, false},
 		{"renamed", []string{"PUT k " + tat, "put k " + tat, "DEL k"}, []string{"stored: set", "stored: set", "unknown: DEL"}, map[place]int64{k: later}, nil, true},
 		{"transaction", []string{"MULTI", "SET k " + tat, "SELECT 2", "SET l " + tat, "EXEC", "DEL l", "EXEC"},
-			[]string{"begin", "stored: set", "applied: select", "stored: set", "end", "unknown: DEL"}, map[place]int64{k: later, {2, "l"}: later}, nil, true},
+			[]string{"stored: set", "applied: select", "stored: set", "unknown: DEL"}, map[place]int64{k: later, {2, "l"}: later}, nil, true},
 		{"transaction without its end", []string{"MULTI", "SET k " + tat, "MULTI"}, nil, nil, nil, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			notes, got := &told{}, newLimitsState()
 			a := NewApplier(16, got, notes.tell)
 			a.Source = "here"
-			a.Begin = func() { notes.lines = append(notes.lines, "begin") }
-			a.End = func() { notes.lines = append(notes.lines, "end") }
 			if c.renamed {
 				a.Renamed = map[string]string{"put": "set", "del": ""}
 			}
@@ -142,14 +140,13 @@ func TestApplierTimes(t *testing.T) {
 
 // TestApplierError: an error ends a transaction where it is, and what comes next is outside of it.
 func TestApplierError(t *testing.T) {
-	notes, got, ended := &told{fail: Unknown}, newState(), 0
+	notes, got := &told{fail: Unknown}, newState()
 	a := NewApplier(16, got, notes.tell)
-	a.End = func() { ended++ }
 	for _, command := range []string{"MULTI", "SET k " + withExpiry(later), "HELLO", "SET l " + withExpiry(later)} {
 		must(t, a.Apply(wordsOf(command), atClock(now)))
 	}
-	if err := a.Apply(wordsOf("EXEC"), atClock(now)); err != errTold || ended != 1 || a.InTransaction() {
-		t.Errorf("EXEC returns %v, End was called %d times, in a transaction: %v", err, ended, a.InTransaction())
+	if err := a.Apply(wordsOf("EXEC"), atClock(now)); err != errTold || a.InTransaction() {
+		t.Errorf("EXEC returns %v, in a transaction: %v", err, a.InTransaction())
 	}
 	must(t, a.Apply(wordsOf("SET m "+withExpiry(later)), atClock(now)))
 	sameState(t, got, &state{tats: map[place]int64{{0, "k"}: later, {0, "m"}: later}})

@@ -32,12 +32,6 @@ func (a *Applier) exec(at Times) error {
 		return nil
 	}
 	a.transaction = nil
-	if a.Begin != nil {
-		a.Begin()
-	}
-	if a.End != nil {
-		defer a.End()
-	}
 	begin := 0
 	for _, end := range t.ends {
 		words := t.words[begin:end]

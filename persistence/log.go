@@ -86,7 +86,6 @@ type Stats struct {
 	Syncs           uint64
 	WriteErrors     uint64 // failed attempts to write or sync
 	Rewrites        uint64 // completed ones
-	RewriteErrors   uint64
 	Rewriting       bool
 	WaitingForBase  bool  // the files on disk are of no use until the next rewrite is complete
 	LastRewriteFail error // nil: the last one went well

@@ -125,7 +125,6 @@ func (l *Log) Rewrite(header RDBHeader) (*Rewrite, error) {
 // rewriteFailed records a failure and postpones the next rewrite. The caller holds mu and has acquired the disk.
 func (l *Log) rewriteFailed(err error) {
 	if !errors.Is(err, ErrSwapped) { // not a failure of the disk, so another may begin at once
-		l.stats.RewriteErrors++
 		l.stats.LastRewriteFail = err
 		l.rewriteNext = l.clock.Load() + l.rewriteWait
 		l.rewriteWait = min(2*l.rewriteWait, maxRewriteDelay)

@@ -183,10 +183,3 @@ func (t *Table) Clear() {
 	for t.engine.Sweep(true) {
 	}
 }
-
-// Bytes returns the memory that the table holds.
-func (t *Table) Bytes() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.engine.Bytes()
-}

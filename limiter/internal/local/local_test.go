@@ -43,15 +43,15 @@ func TestMemoryIsBounded(t *testing.T) {
 				if i%100 == 0 && allow(t, table, []byte("limited")) {
 					passed++
 				}
-				if i%100 == 0 && table.Bytes() > maxBytes-1<<20 {
-					t.Fatalf("%d bytes after %d keys", table.Bytes(), i)
+				if i%100 == 0 && table.engine.Bytes() > maxBytes-1<<20 {
+					t.Fatalf("%d bytes after %d keys", table.engine.Bytes(), i)
 				}
 			}
 			if name == "keys used once" && passed != 3 {
 				t.Errorf("a limited caller passed %d times in the flood, want 3", passed)
 			}
-			if table.Clear(); table.Bytes() > 64<<10 {
-				t.Errorf("%d bytes after Clear", table.Bytes())
+			if table.Clear(); table.engine.Bytes() > 64<<10 {
+				t.Errorf("%d bytes after Clear", table.engine.Bytes())
 			}
 		})
 	}
@@ -72,13 +72,13 @@ func TestMemoryBoundCountsValues(t *testing.T) {
 			if _, err := table.Debit(start, key, c.limit, int64(c.tokens), 0); err != nil {
 				t.Fatal(err)
 			}
-			if i%10 == 0 && table.Bytes() > maxBytes-1<<20 {
-				t.Fatalf("phase %d: %d bytes after %d calls", phase, table.Bytes(), i)
+			if i%10 == 0 && table.engine.Bytes() > maxBytes-1<<20 {
+				t.Fatalf("phase %d: %d bytes after %d calls", phase, table.engine.Bytes(), i)
 			}
 		}
 	}
-	if table.Clear(); table.Bytes() > 64<<10 {
-		t.Errorf("%d bytes after Clear", table.Bytes())
+	if table.Clear(); table.engine.Bytes() > 64<<10 {
+		t.Errorf("%d bytes after Clear", table.engine.Bytes())
 	}
 }
 
@@ -87,12 +87,12 @@ func TestSweepFreesFullBuckets(t *testing.T) {
 	for i := range 200_000 {
 		allow(t, table, fmt.Append(nil, "a rather long key, number ", i))
 	}
-	full := table.Bytes()
+	full := table.engine.Bytes()
 	for second := range int64(30) {
 		table.Sweep(start + int64(time.Hour) + second*1e9)
 	}
-	if table.Bytes() > full/3 {
-		t.Errorf("%d of %d bytes are left after 30 sweeps", table.Bytes(), full)
+	if table.engine.Bytes() > full/3 {
+		t.Errorf("%d of %d bytes are left after 30 sweeps", table.engine.Bytes(), full)
 	}
 }
 
