@@ -39,8 +39,6 @@ func Ranking(reply []any, masked bool) (keys []RankedKey) {
 		case string:
 			if masked {
 				keys = append(keys, RankedKey{Name: Name(element), Inexact: "masked"})
-			} else if start, isMarked := strings.CutSuffix(element, "..."); isMarked && len(start) == formerKeyBytes {
-				keys = append(keys, keyOf(start, "cut"))
 			} else {
 				keys = append(keys, Key(element))
 			}
@@ -50,9 +48,6 @@ func Ranking(reply []any, masked bool) (keys []RankedKey) {
 	}
 	return keys
 }
-
-// formerKeyBytes is where servers up to 0.8.0 cut a key.
-const formerKeyBytes = 100
 
 // Key describes a key, and cuts it as the ranking does.
 func Key(name string) RankedKey {
@@ -93,13 +88,8 @@ func (k *RankedKey) describe(key []byte) {
 // Refusals reads up to count keys of a server's ranking of refusals, with their scores and rules. do
 // sends a command to that server.
 func Refusals(do func(words ...string) (any, error), count int, masked bool) ([]RankedKey, error) {
-	words := []string{"CL.TOP", strconv.Itoa(count), "DENIED", "WITHSCORES", "WITHLIMITS", "WITHWAITS"}
-	perKey := 4
-	reply, err := do(words...)
-	for perKey > 2 && err != nil && strings.HasSuffix(err.Error(), "syntax error") { // 0.8.0 lacks one option, and 0.7.0 two
-		words, perKey = words[:len(words)-1], perKey-1
-		reply, err = do(words...)
-	}
+	const perKey = 4
+	reply, err := do("CL.TOP", strconv.Itoa(count), "DENIED", "WITHSCORES", "WITHLIMITS", "WITHWAITS")
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +103,6 @@ func Refusals(do func(words ...string) (any, error), count int, masked bool) ([]
 		if key.Score == nil {
 			return nil, errRanking
 		}
-		entry = append(entry, nil, nil)
 		key.Rule, _ = entry[2].(string)
 		key.MaxWaitMillis, _ = entry[3].(int64)
 		keys = append(keys, key)

@@ -143,11 +143,6 @@ func (r *run) compare() error {
 		}
 		has := assignmentsIn(usage)
 		changes, warnings := r.list.changesFor(c, has)
-		for _, change := range changes {
-			if _, isKnown := usage[change.kind]; !isKnown {
-				return faultAt(c.line, "the server of %s is too old for a %s: upgrade all nodes first", quote(c.id), change.kind)
-			}
-		}
 		for _, warning := range warnings {
 			r.warnings.add(warning, c)
 		}
@@ -170,8 +165,6 @@ func (r *run) send() error {
 			accepted++
 		case general(err) != nil:
 			return general(err)
-		case c.kind == planColumn && c.to == "" && strings.HasPrefix(err.Error(), "syntax error"):
-			r.refuse(c.customer, "plan: the server is too old to remove only a lasting plan: upgrade all nodes, and sync again")
 		default:
 			r.refuse(c.customer, c.kind+": "+err.Error())
 		}

@@ -3,10 +3,8 @@ package web
 import (
 	"cmp"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/cellserver/cellserver/acl"
 	"github.com/cellserver/cellserver/cluster"
@@ -86,9 +84,6 @@ func (p *Port) change(s *consoleSession, r changeRequest) (answer changeAnswer, 
 		answer.IsOutdated, err = p.doInTransaction(s, owner, commands)
 	default:
 		err = p.doInTurn(s, owner, commands)
-	}
-	if err != nil && strings.HasPrefix(err.Error(), "ERR syntax error") { // as from a node that lacks LASTING or BAN
-		err = errors.New("the node that has this customer must be upgraded for this change")
 	}
 	return answer, err
 }

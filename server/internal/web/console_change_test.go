@@ -17,7 +17,7 @@ func TestChangeReadsTheEndOfItsTransaction(t *testing.T) {
 	}{
 		{[]string{"+OK", "+QUEUED", "*1\r\n:1"}, all, `{"outdated":false}`},
 		{[]string{"+OK", "+QUEUED", "*-1"}, all, `{"outdated":true}`},
-		{[]string{"+OK", "+QUEUED", "*1\r\n-ERR syntax error"}, all, "must be upgraded"},
+		{[]string{"+OK", "+QUEUED", "*1\r\n-ERR syntax error"}, all, "ERR syntax error"},
 		{[]string{"+OK", "-READONLY replica", "-EXECABORT discarded"}, all, "READONLY"},
 		{[]string{"-BUSY script"}, read, "BUSY"},
 	} {

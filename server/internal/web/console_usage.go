@@ -46,8 +46,7 @@ func describeRule(o object, field string, now time.Time) {
 	}
 	o["text"], o["doubled"] = describe.Rule(rule), doubled(rule)
 	o["resets"] = isFixedWindow(rule)
-	_, knowsExtras := o["extra"] // a node of an earlier version does not
-	o["takes_extra"] = rule.Window && knowsExtras
+	o["takes_extra"] = rule.Window
 	if rule.Calendar != nil {
 		o["period_ends_at"] = rule.Calendar.End(now.UnixNano()) / int64(time.Millisecond)
 	}

@@ -16,20 +16,30 @@ import (
 // Info has the fields of a reply to INFO.
 type Info map[string]string
 
-// Info reads a node's usual sections and its health.
+// TooOld is the [Code] for a server before 1.0.0, whose replies lack fields that the commands rely on.
+const TooOld = "TOOOLD"
+
+// Info reads a node's usual sections and its health. It refuses a server that no command can report on.
 func (s *Session) Info(address string) (Info, error) {
 	text, err := s.text(address, "INFO", "default", "health")
 	if err != nil {
 		return nil, err
 	}
+	return checkInfo(text)
+}
+
+func checkInfo(text string) (Info, error) {
 	info := Info(resp.ParseInfo(text).Fields)
 	for name, value := range info {
 		info[name] = term.Safe(value)
 	}
-	if info["redis_mode"] == "sentinel" {
+	switch version := info["cellserver_version"]; {
+	case info["redis_mode"] == "sentinel":
 		return nil, &ReplyError{"ERR", "it is a Sentinel, so add ?master_set=NAME to the URL"}
-	} else if info["role"] == "" {
+	case info["role"] == "":
 		return nil, &ReplyError{"ERR", "its reply to INFO has no role"}
+	case strings.HasPrefix(version, "0."):
+		return nil, &ReplyError{TooOld, "it runs cellserver " + version + ", and this command needs 1.0.0 or later"}
 	}
 	return info, nil
 }

@@ -200,33 +200,9 @@ func (g group) notes() []string {
 		for _, note := range n.info.List("note") {
 			add(true, note)
 		}
-		if n.tellsProblems() {
-			continue
-		}
-		add(n.growth("policy_unknown_plans") > 0, "gets calls for plans or overrides that its policy file lacks.")
-		codes := recentErrors(n)
-		add(len(codes) > 0, "has just answered clients with errors: "+strings.Join(codes, ", ")+".")
 	}
 	if len(g) == 1 && g[0].isLoneMaster() && !hasKind(ownProblems(g[0]), "no_failover") {
 		notes = append(notes, g[0].name+" has no replica, so nobody can take over from it.")
 	}
-	if g.has(func(n *node) bool { return n.isCellserver() && !n.tellsHealth() }) {
-		notes = append(notes, "Nodes before 0.8.0 tell neither their leader nor why they are not ready.")
-	}
-	if g.has(func(n *node) bool { return n.isCellserver() && !n.tellsProblems() }) {
-		notes = append(notes, "Nodes before 0.9.0 do not keep the last minute's errors, and their users and settings are not compared.")
-	}
 	return notes
-}
-
-// recentErrors returns the codes of the errors between the readings, but for those that clients expect.
-func recentErrors(n *node) (codes []string) {
-	for field, count := range n.info {
-		code, isError := strings.CutPrefix(field, "errorstat_")
-		if isError && count != n.before[field] && !slices.Contains([]string{"MOVED", "ASK", "NOSCRIPT"}, code) {
-			codes = append(codes, code)
-		}
-	}
-	slices.Sort(codes)
-	return codes
 }

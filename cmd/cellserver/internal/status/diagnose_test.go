@@ -47,15 +47,14 @@ func TestProblems(t *testing.T) {
 		kinds, text string
 	}{
 		{text: "Cluster of 3 nodes, leader b\n"},
-		{ofB: remote.Info{"throttle_limited": "5000"}, text: "0 allowed, 2,500 refused"},
-		{ofB: remote.Info{"errorstat_NOPERM": "count=1", "errorstat_MOVED": "count=1"}, text: "errors: NOPERM."},
+		{ofB: remote.Info{"refused_calls": "5000"}, text: "0 allowed, 2,500 refused"},
 		{flags: [3]string{2: "fail"}, kinds: "down", text: "#a-lost-node"},
 		{flags: [3]string{"fail"}, kinds: "down", text: "16,384 slots"},
 		{flags: [3]string{"fail?", "", "fail?"}, ofB: remote.Info{"leader_id": "", "not_ready0": "x"}, kinds: "no_leader down down", text: "(1 of 3)"},
 		{ofB: remote.Info{"aof_last_write_status": "err", "aof_error": "no space"}, kinds: "disk", text: "b cannot write its AOF: no space."},
 		{ofB: remote.Info{"rdb_last_bgsave_status": "err"}, kinds: "disk", text: "snapshot"},
 		{ofB: remote.Info{"master_link_status": "down", "master_link_error": "WRONGPASS", "not_ready0": "WRONGPASS"}, kinds: "masterauth"},
-		{ofB: remote.Info{"master_link_status": "down", "ready": ""}, kinds: "link_down", text: "before 0.8.0"},
+		{ofB: remote.Info{"master_link_status": "down", "ready": ""}, kinds: "link_down", text: "masterauth too."},
 		{ofB: remote.Info{"slave_repl_offset": "8"}, kinds: "lag", text: "42B"},
 		{ofB: remote.Info{"policy_digest": "12"}, kinds: "policies_differ", text: "none on a, c; 12 on b."},
 		{ofB: remote.Info{"policy_last_load_status": "err"}, kinds: "policy_file"},

@@ -4,6 +4,6 @@
 // The problems follow from those readings alone, without I/O. Nodes get only INFO and CLUSTER NODES.
 //
 // INFO health has the causes that a server knows, its errors of the last minute, and how it differs from
-// other nodes. Nodes up to 0.7.0 lack that section, so each problem is also found from Redis's fields
-// where that is possible.
+// other nodes. For some problems it has only the kind, so this package finds and words those from the fields of
+// INFO. A Redis, as during a migration, lacks that section. A cellserver before 1.0.0 is reported as unreadable.
 package status

@@ -62,14 +62,8 @@ func (n *node) isLoneMaster() bool { return n.answers() && !n.isMember() && !n.i
 // isFlagged reports whether the cluster misses the node.
 func (n *node) isFlagged() bool { return n.member.Is("fail") || n.member.Is("fail?") }
 
-// tellsHealth reports whether the node has INFO health.
+// tellsHealth reports whether the node has INFO health, which a Redis lacks.
 func (n *node) tellsHealth() bool { return n.info["ready"] != "" }
-
-// tellsProblems reports whether the node judges its errors and its peers by itself.
-func (n *node) tellsProblems() bool {
-	_, tells := n.info["problem_kinds"]
-	return tells
-}
 
 // self returns the node's line in its own view.
 func (n *node) self() remote.Member {

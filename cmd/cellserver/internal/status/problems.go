@@ -64,6 +64,8 @@ func unreadable(what string, err error) *problem {
 	switch remote.Code(err) {
 	case "NOAUTH", "WRONGPASS", "NOPERM":
 		p.Remedy, p.Page = "Check the password, and connect as a user that all nodes have, such as support.", "docs/operate/security.md#permissions"
+	case remote.TooOld:
+		p.Remedy, p.Page = "Upgrade it, and until then use the cellserver of its own release.", "docs/operate/upgrading.md"
 	case "MASTERDOWN":
 		p.Remedy, p.Page = "Give --url the ordinary port of a node, which answers without a master.", ""
 	}
@@ -120,12 +122,12 @@ func isOfMemory(reason string) bool { return strings.Contains(reason, "OOM") }
 
 func checkReady(n *node) *problem {
 	reasons := strings.Join(slices.DeleteFunc(n.info.List("not_ready"), isOfMemory), "; ")
-	switch state := n.info["cluster_node_state"]; {
+	switch {
 	case n.info["loading"] == "1":
 		return &problem{Kind: "loading", Text: "is still loading its data.", Remedy: "Wait until it is done.", Page: "docs/operate/persistence.md#startup"}
 	case isOfLogin(reasons):
 		return &problem{Kind: "masterauth", Text: withCause("is not ready", reasons), Remedy: correctLogin}
-	case reasons != "", !n.tellsHealth() && state != "" && state != "up":
+	case reasons != "":
 		return &problem{Kind: "not_ready", Text: withCause("is not ready", reasons), Remedy: "If that lasts, read its log.", Page: "docs/operate/troubleshooting.md"}
 	}
 	return nil

@@ -45,7 +45,7 @@ type figures struct {
 	Allowed        int64  `json:"allowed_per_second"`
 	Refused        int64  `json:"refused_per_second"`
 
-	// The two above count limits, and these count calls, except on nodes before 0.9.0.
+	// The two above count limits, and these count calls.
 	AllowedCalls int64 `json:"allowed_calls_per_second"`
 	RefusedCalls int64 `json:"refused_calls_per_second"`
 }
@@ -82,10 +82,7 @@ func (g group) rowOf(n *node) row {
 		MemoryBytes: n.info.Int("used_memory"), MaxMemoryBytes: n.info.Int("maxmemory"),
 		Persistence: persistence(n), PolicyDigest: n.info["policy_digest"],
 		Allowed: n.rate("throttle_allowed"), Refused: n.rate("throttle_limited"),
-	}
-	r.AllowedCalls, r.RefusedCalls = r.Allowed, r.Refused
-	if n.info["allowed_calls"] != "" {
-		r.AllowedCalls, r.RefusedCalls = n.rate("allowed_calls"), n.rate("refused_calls")
+		AllowedCalls: n.rate("allowed_calls"), RefusedCalls: n.rate("refused_calls"),
 	}
 	if lag, ok := g.lag(n); ok {
 		r.LagBytes = &lag

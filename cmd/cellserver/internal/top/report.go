@@ -41,9 +41,6 @@ func merge(rankings []ranking, count int) report {
 	}
 	slices.SortFunc(r.Refused, func(a, b row) int { return cmp.Or(cmp.Compare(b.Score, a.Score), cmp.Compare(a.Key, b.Key)) })
 	r.Refused = r.Refused[:min(count, len(r.Refused))]
-	if slices.ContainsFunc(r.Refused, func(row row) bool { return row.Rule+row.Reason+row.Inexact == "" }) {
-		r.Notes = append(r.Notes, "A server before 0.8.0 does not remember which limit has refused a key.")
-	}
 	return r
 }
 

@@ -78,7 +78,10 @@ type ranking struct {
 }
 
 func read(session *remote.Session, address string, count int) ranking {
-	info, _ := session.Info(address) // the ranking is of use without it
+	info, err := session.Info(address)
+	if remote.Code(err) == remote.TooOld { // after any other error, the ranking is of use without INFO
+		return ranking{address, nil, err}
+	}
 	keys, err := describe.Refusals(func(words ...string) (any, error) { return session.Do(address, words...) }, count, info.MasksNames())
 	return ranking{address, keys, err}
 }

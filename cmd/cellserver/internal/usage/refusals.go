@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
 	"github.com/cellserver/cellserver/internal/describe"
 	policyfile "github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/topk"
@@ -17,7 +18,10 @@ const maxSimilarKeys = 10
 
 // readRefusals reads the whole ranking of the name's master, which has a few hundred keys for each shard.
 func (l *lookup) readRefusals() (err error) {
-	info, _ := l.session.Info(l.address)
+	info, err := l.session.Info(l.address)
+	if remote.Code(err) == remote.TooOld { // after any other error, the ranking is of use without INFO
+		return err
+	}
 	l.callsNamePlans = info["calls_name_plans"] == "1"
 	if info.MasksNames() {
 		return errors.New("top-keys-privacy masks the names in the ranking")

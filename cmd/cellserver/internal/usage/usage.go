@@ -102,7 +102,9 @@ func (l *lookup) read(policies []string, given *keyLimit) (*report, error) {
 		}
 		r.Notes = append(r.Notes, fmt.Sprintf("A %s of this name is not shown: %v.", []string{"caller", "key"}[i], err))
 	}
-	if err := l.readRefusals(); err != nil {
+	if err := l.readRefusals(); remote.Code(err) == remote.TooOld {
+		return nil, err
+	} else if err != nil {
 		r.Notes = append(r.Notes, fmt.Sprintf("Recent refusals are not shown: %v.", err))
 	}
 	if r.Caller != nil {
