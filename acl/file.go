@@ -79,10 +79,20 @@ func reason(err error) string {
 	return string(text)
 }
 
+// A fileError lists the faults of an ACL file in Redis's words.
+type fileError struct {
+	text  string
+	cause error
+}
+
+func (e fileError) Error() string { return e.text }
+func (e fileError) Unwrap() error { return e.cause }
+
 // parseFile reads the lines of an ACL file.
 func (s *Store) parseFile(path, content string) (map[string]*profile, error) {
 	profiles := make(map[string]*profile)
 	var faults strings.Builder
+	var ofPasswords error // the only fault that a caller acts on
 	hasDefault := false
 	for line := range linesOf(content) {
 		if len(line.Text) > textfile.MaxLineBytes {
@@ -115,6 +125,7 @@ func (s *Store) parseFile(path, content string) (map[string]*profile, error) {
 			profiles[name] = s.parseRules(&faults, place, words)
 			if err := s.settlePasswords(name, profiles[name], words); err != nil && faults.Len() == before {
 				fmt.Fprintf(&faults, "%s: %v. ", place, err)
+				ofPasswords = errors.Join(ofPasswords, err)
 			}
 		}
 		if cause := cmp.Or(textfile.Invisible(line.Text), textfile.StrayByte(line.Text)); cause != "" && faults.Len() > before {
@@ -122,8 +133,8 @@ func (s *Store) parseFile(path, content string) (map[string]*profile, error) {
 		}
 	}
 	if faults.Len() > 0 {
-		return nil, errors.New(faults.String() +
-			"WARNING: ACL errors detected, no change to the previously active ACL rules was performed")
+		return nil, fileError{faults.String() +
+			"WARNING: ACL errors detected, no change to the previously active ACL rules was performed", ofPasswords}
 	}
 	return profiles, nil
 }

@@ -110,15 +110,32 @@ func describeCopy(r *Report) string {
 	return "has " + r.Revision.Describe()
 }
 
-// Advice says what each node has, and ends with the command that goes on from the best copy. The option is
-// FORCE, or TAKEOVER if there is no majority.
-func (c Copies) Advice(option string) string {
-	const goOn = ". To continue from the running node with the newest data, and lose the changes that it lacks, run: "
+// Advice says how to go on from the best copy.
+type Advice struct {
+	Copies  string // what each node has
+	Step    string // a sentence without a full stop, or "". It leads up to the Command, if there is one
+	Command string // for a shell, or ""
+}
+
+// String returns the advice as the end of a line of the log.
+func (a Advice) String() string {
+	switch {
+	case a.Command != "":
+		return a.Copies + ". " + a.Step + " " + a.Command
+	case a.Step != "":
+		return a.Copies + ". " + a.Step
+	}
+	return a.Copies
+}
+
+// Advice has the command that goes on from the best copy, if one can be told. The option is FORCE, or
+// TAKEOVER if there is no majority.
+func (c Copies) Advice(option string) Advice {
+	a := Advice{Copies: c.String()}
 	switch best := c.best(); {
-	case best == nil:
-		return c.String()
+	case best == nil: // no node runs that could take a command
 	case c.loading() != nil:
-		return c.String() + ". Wait until all have loaded"
+		a.Step = "Wait until all have loaded"
 	case best.IsMaster() && option == "FORCE":
 		var commands []string
 		for _, n := range c.nodes {
@@ -126,13 +143,14 @@ func (c Copies) Advice(option string) string {
 				commands = append(commands, best.CommandLine("CLUSTER FORGET "+n.ID))
 			}
 		}
-		if commands == nil {
-			return c.String()
-		}
-		return c.String() + goOn + strings.Join(commands, "; ")
+		a.Command = strings.Join(commands, "; ")
 	default:
-		return c.String() + goOn + best.CommandLine("CLUSTER FAILOVER "+option)
+		a.Command = best.CommandLine("CLUSTER FAILOVER " + option)
 	}
+	if a.Command != "" {
+		a.Step = "To continue from the running node with the newest data, and lose the changes that it lacks, run:"
+	}
+	return a
 }
 
 // CommandLine returns the line for a shell that sends the node a command.

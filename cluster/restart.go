@@ -113,7 +113,3 @@ func orderOfCopies(master *Report) (order func(a, b *Report) int, isComparable b
 		return cmp.Or(revisionOf(a).Weigh(revisionOf(b)), first(hasNothing && a.IsEmpty, hasNothing && b.IsEmpty))
 	}, lineage != 0 || hasNothing
 }
-
-// lossRemedy is part of the line about a master with the standing awaitsReplica.
-const lossRemedy = "has restarted with less than it had saved, and the rest may be on a replica that is down, loading or not " +
-	"allowed to take over. Start all its replicas. "

@@ -2,12 +2,8 @@ package cluster
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/cellserver/cellserver/internal/slot"
 )
 
 // This file chooses the replica that takes over, and says why none does.
@@ -96,11 +92,14 @@ type Briefing struct {
 
 	// Outages are lines for the server log. Each says which slots have no master, why, and what to do.
 	Outages []string `json:",omitempty"`
+	// Impasses are those of the Outages that may last until a person decides, in parts, for cellserver status.
+	Impasses []Impasse `json:",omitempty"`
 }
 
 // Brief returns the briefing for a node.
 func (w *Watch) Brief(t *Topology, id string, now, lease time.Duration) *Briefing {
-	b := &Briefing{Outages: w.outages(t, now, lease)}
+	b := &Briefing{}
+	b.Outages, b.Impasses = w.outages(t, now, lease)
 	b.Time, b.Clocks = w.agreedTime(t, now)
 	if n := t.Node(id); n != nil && w.nodes[n.Master] != nil && w.nodes[n.Master].trusted != "" {
 		master := t.Node(n.Master)
@@ -109,40 +108,4 @@ func (w *Watch) Brief(t *Topology, id string, now, lease time.Duration) *Briefin
 		b.MasterLeaseAge = max(1, now-w.nodes[master.ID].granted)
 	}
 	return b
-}
-
-func (w *Watch) outages(t *Topology, now, lease time.Duration) (lines []string) {
-	census := t.count("")
-	if census.Assigned > 0 && census.Assigned < slot.Count {
-		lines = append(lines, fmt.Sprintf("%d slots have no master, because no node owns them. "+
-			"Give them to a master with redis-cli --cluster fix", slot.Count-census.Assigned))
-	}
-	for i := range t.nodes {
-		master := &t.nodes[i]
-		if master.IsMaster() && w.IsHeard(master.ID, now, lease) && w.nodes[master.ID].standing == awaitsReplica {
-			remedy := lossRemedy + w.copies(t, master, now, lease).Advice("FORCE")
-			lines = append(lines, fmt.Sprintf("%d slots have no master, because %s %s", len(SlotsOf(t.Slots(master.ID))), master.name(), remedy))
-			continue
-		}
-		if !master.Failed || !master.IsMaster() || w.successor(t, master, now, lease) != nil {
-			continue
-		}
-		if slots := len(SlotsOf(t.Slots(master.ID))); slots > 0 {
-			lines = append(lines, fmt.Sprintf("%d slots have no master, because %s is down%s", slots, master.name(), w.remedy(t, master, now, lease)))
-		}
-	}
-	return lines
-}
-
-// remedy ends the line about a master that is down and has no successor.
-func (w *Watch) remedy(t *Topology, master *Node, now, lease time.Duration) string {
-	var objections []string
-	for _, n := range t.Replicas(master.ID) {
-		objections = append(objections, n.name()+" "+w.objection(t, n, now, lease))
-	}
-	if objections == nil {
-		return " and has no replica. Start it again, or give up its keys with CLUSTER FORGET " + master.ID + " and redis-cli --cluster fix"
-	}
-	return " and no replica may take over: " + strings.Join(objections, "; ") +
-		". Start the nodes that are down, if you can. " + w.copies(t, master, now, lease).Advice("FORCE")
 }

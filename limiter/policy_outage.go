@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/unknownpolicy"
 	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 )
 
@@ -96,6 +97,7 @@ func (r *request) addStandIns() (ok bool) {
 				r.log.invalid(r.start, errNeedsReserve(p.Name))
 			} else if r.remote == nil {
 				r.Err = fmt.Errorf("%w %q: a Limiter without a URL needs its Fallback", ErrUnknownPolicy, p.Name)
+				r.Err = unknownpolicy.Mark(r.Err, p.Name)
 				r.log.invalid(r.start, r.Err)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/unknownpolicy"
 	"github.com/cellserver/cellserver/limiter/internal/account"
 	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/policymemory"
@@ -66,7 +67,7 @@ func (r *request) belongsTo(p *policyCall, limit *store.PolicyLimit) bool {
 // policyError marks the store's error for a policy that it lacks, or that only CL.RESERVE can use.
 func policyError(err error) error {
 	if err != nil && store.RejectedPolicy(err) != "" {
-		return fmt.Errorf("%w (%w)", ErrUnknownPolicy, err)
+		return unknownpolicy.Mark(fmt.Errorf("%w (%w)", ErrUnknownPolicy, err), store.RejectedPolicy(err))
 	}
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"strings"
 )
 
 // The payload that DUMP returns and RESTORE takes is the value as in an RDB file, followed by a footer:
@@ -125,4 +126,10 @@ func ParseStringPayload(payload []byte, maxBytes int) (value []byte, err error) 
 		return nil, ErrStringTooLong
 	}
 	return value, nil
+}
+
+// IsNotTATReply reports whether another server has refused RESTORE because it keeps only TATs. Such a reply has
+// no code of its own, in 1.0.0 either, so only its text can tell. A client library may have removed its "ERR".
+func IsNotTATReply(reply string) bool {
+	return strings.HasPrefix(strings.TrimPrefix(reply, "ERR "), "the value is not a TAT")
 }

@@ -42,7 +42,7 @@ func (l *Link) Introduce(self Introduction) (refused []string, err error) {
 		return nil, err
 	}
 	if !isGreeting(reply) {
-		return nil, fmt.Errorf("the master answers PING with %q", reply)
+		return nil, fmt.Errorf("%w PING with %q", ErrAnswer, reply)
 	}
 	var commands [][]string
 	if self.Password != "" {
@@ -72,7 +72,7 @@ func (l *Link) Introduce(self Introduction) (refused []string, err error) {
 			l.masterDigest = reply[len("+"+DigestPrefix):]
 		case reply[0] != '-':
 		case command[0] == "AUTH":
-			return nil, fmt.Errorf("the master refuses the password: %s", reply[1:])
+			return nil, fmt.Errorf("%w: %s", ErrPassword, reply[1:])
 		case command[1] == "version": // Redis does not know it
 		default:
 			refused = append(refused, fmt.Sprintf("%s %s: %s", command[0], command[1], reply[1:]))
@@ -101,6 +101,13 @@ func isGreeting(reply string) bool {
 	}
 	return false
 }
+
+// These begin the errors of a handshake with a master that could be reached. The cellserver status of 1.0.0
+// looks for their words.
+var (
+	ErrPassword = errors.New("the master refuses the password")
+	ErrAnswer   = errors.New("the master answers") // with something that a replica cannot go on from
+)
 
 // ErrNotNow says that the master can't have a replica now, but may later.
 var ErrNotNow = errors.New("the master can't serve a replica now")
@@ -149,7 +156,7 @@ func (l *Link) Ask(id string, offset int64, takeOver bool) (Answer, error) {
 	case strings.HasPrefix(reply, "-"):
 		return Answer{Full: true, Silent: true}, l.send([]string{"SYNC"})
 	}
-	return Answer{}, fmt.Errorf("the master answers PSYNC with %q", reply)
+	return Answer{}, fmt.Errorf("%w PSYNC with %q", ErrAnswer, reply)
 }
 
 // idDigits is the length of a history's ID.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -329,4 +330,16 @@ func TestKeysDoNotMoveToFailingAOF(t *testing.T) {
 			t.Error("the target owns the customer without having written it")
 		}
 	})
+}
+
+// TestConsoleKnowsTheWordsOfDoubt: the page has only the reply's text to tell that a change was made.
+func TestConsoleKnowsTheWordsOfDoubt(t *testing.T) {
+	script, err := os.ReadFile("internal/web/console/api.js")
+	words := regexp.MustCompile(`const inEffect = "(.+)";`).FindSubmatch(script)
+	if words == nil {
+		t.Fatal("api.js has no inEffect: ", err)
+	}
+	if text := string(words[1]); !strings.Contains(diskDoubt, text) || strings.Contains(diskRefusal, text) {
+		t.Errorf("%q does not tell %q from %q", text, diskDoubt, diskRefusal)
+	}
 }

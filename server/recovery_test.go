@@ -101,6 +101,7 @@ func TestRecoveryPicksBestCopy(t *testing.T) {
 			for _, line := range []string{"CLUSTER FAILOVER FORCE", "CLUSTER FAILOVER TAKEOVER", "INFO health"} {
 				stale.dial().expectPart(line, "run: redis-cli -h "+complete.name)
 			}
+			stale.dial().expectPart("INFO health", `command\":\"redis-cli -h `+complete.name)
 			stale.followAdvice(complete)
 			c.makeCalls(6, 6)
 			c.startAll()

@@ -49,7 +49,8 @@ func (s *Server) reportHealth() info.Health {
 	h := info.Health{NotReady: s.obstacles(), BudgetsAtRisk: s.durability.AtRisk(), Report: s.health.Report()}
 	if s.member != nil {
 		h.Self, h.Leader = s.view.Load().Self, s.member.Leader()
-		h.Revision, h.Outages = s.stream.Revision(), s.member.Outages()
+		h.Revision = s.stream.Revision()
+		h.Outages, h.Impasses = s.member.Outages()
 	}
 	h.DivergedFile = s.store.DivergedFile()
 	return h

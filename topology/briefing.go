@@ -22,7 +22,8 @@ type briefings struct {
 	masterUntil  time.Duration    // by bootTime, until when the node's master may have decided
 	masterLeased time.Duration    // it has got a lease at that time or later
 
-	outages []string // only keepLease changes it
+	outages  []string // only keepLease changes it
+	impasses []cluster.Impasse
 
 	// Only keepLease uses these.
 	logged       []string
@@ -38,7 +39,7 @@ func (m *Member) takeBriefing(a *answer, asked time.Duration) {
 	if a.Briefing.Time != 0 && m.options.HearTime != nil {
 		m.options.HearTime(a.Briefing.Time, a.Briefing.Clocks)
 	}
-	m.logOutages(a.Briefing.Outages)
+	m.logOutages(a.Briefing.Outages, a.Briefing.Impasses)
 }
 
 func (b *briefings) noteMaster(told *cluster.Briefing, asked time.Duration) {
@@ -92,17 +93,17 @@ func (m *Member) MasterStays(ctx context.Context) bool {
 }
 
 // Outages returns what a leader has last said of slots without a master.
-func (m *Member) Outages() []string {
+func (m *Member) Outages() (lines []string, impasses []cluster.Impasse) {
 	m.briefings.mu.Lock()
 	defer m.briefings.mu.Unlock()
-	return m.briefings.outages
+	return m.briefings.outages, m.briefings.impasses
 }
 
-func (m *Member) logOutages(outages []string) {
+func (m *Member) logOutages(outages []string, impasses []cluster.Impasse) {
 	b := &m.briefings
 	if !slices.Equal(outages, b.outages) {
 		b.mu.Lock()
-		b.outages, b.outagesSince = outages, bootTime()
+		b.outages, b.impasses, b.outagesSince = outages, impasses, bootTime()
 		b.mu.Unlock()
 	}
 	if bootTime()-b.outagesSince < logOutageAfter || slices.Equal(outages, b.logged) {

@@ -52,5 +52,5 @@ func (m *Member) logNoMajority(ctx context.Context) {
 		m.options.Log(noMajority + "This node has none of the cluster's keys, so run cellserver status at the others")
 		return
 	}
-	m.options.Log(noMajority + m.askShard(ctx)().Advice("TAKEOVER"))
+	m.options.Log(noMajority + m.askShard(ctx)().Advice("TAKEOVER").String())
 }

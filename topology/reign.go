@@ -73,7 +73,8 @@ func (g *group) hear(r *cluster.Report, received time.Duration) *answer {
 	if trusted && watch != nil && watch.Hear(state, r, received, g.lease()) {
 		a.Granted, a.Briefing = true, watch.Brief(state, r.Node, received, g.lease())
 	} else if trusted && watch != nil && r.IsNew { // it may be the reason for an outage
-		a.Briefing = &cluster.Briefing{Outages: watch.Brief(state, r.Node, received, g.lease()).Outages}
+		whole := watch.Brief(state, r.Node, received, g.lease())
+		a.Briefing = &cluster.Briefing{Outages: whole.Outages, Impasses: whole.Impasses}
 	}
 	g.terms.mu.Unlock()
 	if !a.Granted {

@@ -9,6 +9,9 @@ type Problem struct {
 	Page   string `json:"page,omitempty"` // of the manual
 
 	Command string `json:"command,omitempty"` // for a shell; the remedy says when to run it
+
+	// AllowsRestart says that a rolling restart may go on, although other problems of this kind hold it up.
+	AllowsRestart bool `json:"allows_restart,omitempty"`
 }
 
 // The thresholds are those of the alerts.
@@ -17,7 +20,14 @@ const (
 	MaxClockOffsetMillis = 5000
 )
 
-// OnlyTwoNodes is the text of one no_failover problem. Nodes of 0.9.0 send the same words.
+// The values of master_link_cause in INFO health, which say why a replica does not follow its master.
+const (
+	LinkPassword = "password" // the master has refused AUTH
+	LinkAnswer   = "answer"   // the master has answered, but not with a copy
+	LinkOther    = "other"
+)
+
+// OnlyTwoNodes is the text of one no_failover problem. Release 1.0.0 lacks AllowsRestart, and goes by these words.
 const OnlyTwoNodes = "is one of only two nodes, which are too few to agree on a failover."
 
 // Summaries has the kinds that a server finds by itself, each in words that follow a node's name. They

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/redis/rueidis"
@@ -87,7 +86,7 @@ func (s *sender) flush() {
 		switch err := reply.Error(); {
 		case err == nil:
 			s.restored++
-		case strings.Contains(err.Error(), "the value is not a TAT"):
+		case persistence.IsNotTATReply(err.Error()):
 			s.plain++
 		case err == context.DeadlineExceeded:
 			s.err = fmt.Errorf("a server or the cluster has been down for %v", timeout)

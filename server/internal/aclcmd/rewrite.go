@@ -67,7 +67,7 @@ func (u *Users) checkACLFile(c *config.Config) error {
 	if c.RequirePass == "" {
 		return nil
 	}
-	if _, err := u.Store.Clone().Load(c.Path(c.ACLFile)); err != nil && strings.Contains(err.Error(), acl.ErrRequirePass.Error()) {
+	if _, err := u.Store.Clone().Load(c.Path(c.ACLFile)); errors.Is(err, acl.ErrRequirePass) {
 		return errors.New("the ACL file gives the default user another password than requirepass: run ACL SAVE first")
 	}
 	return nil

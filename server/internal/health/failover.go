@@ -136,6 +136,7 @@ func (r *Report) checkSuccessor(state *State, peers []peer) {
 		p.Remedy, p.Page = "Undo that on at least one, in its file and with CONFIG SET.", "docs/operate/cluster.md#when-a-master-fails"
 	case state.Failover == ByCluster && len(peers) == 1:
 		p.Text, p.Remedy = problem.OnlyTwoNodes, "Add a third node."
+		p.AllowsRestart = true // a master that is stopped hands over while it still votes
 	case needy >= 0:
 		p.Text = fmt.Sprintf("has too few replicas for a failover: %s would need %s, and answer NOREPLICAS.",
 			candidates[needy].Name, describe.Plural(int64(candidates[needy].NeedsReplicas), "replica"))

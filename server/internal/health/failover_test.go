@@ -75,6 +75,11 @@ func TestFailover(t *testing.T) {
 		if text := fmt.Sprint(r); strings.Join(r.Kinds, " ") != row.kinds || !strings.Contains(text, row.text) || strings.Contains(text, "hunter2") {
 			t.Errorf("%+v: %s", row, text)
 		}
+		for _, p := range r.Problems {
+			if isPair := row.text == "third node"; p.AllowsRestart != isPair {
+				t.Errorf("%+v: %+v, but only a cluster of two nodes may be restarted in spite of its problem", row, p)
+			}
+		}
 		if sent := master.ProfileForReplica(); strings.Contains(sent, "Password") {
 			t.Error(sent)
 		}

@@ -3,13 +3,16 @@ package info
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"strconv"
 	"strings"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/problem"
 	"github.com/cellserver/cellserver/internal/revision"
+	"github.com/cellserver/cellserver/replication"
 	"github.com/cellserver/cellserver/server/internal/health"
 	"github.com/cellserver/cellserver/server/internal/stats"
 )
@@ -26,6 +29,7 @@ type Health struct {
 
 	Revision     revision.Revision
 	Outages      []string // by the leader
+	Impasses     []cluster.Impasse
 	DivergedFile string
 
 	health.Report
@@ -43,7 +47,7 @@ func infoHealth(s *Source, _ *stats.Totals, b *strings.Builder) {
 	}
 	line(b, "problem_kinds", strings.Join(h.Kinds, ","))
 	for i, p := range h.Problems {
-		encoded, _ := json.Marshal(p) // it has only strings
+		encoded, _ := json.Marshal(p) // it has only strings and a flag
 		line(b, fmt.Sprint("problem", i), string(encoded))
 	}
 	for i, note := range h.Notes {
@@ -53,8 +57,9 @@ func infoHealth(s *Source, _ *stats.Totals, b *strings.Builder) {
 	if err := s.Persistence().AOF.Err; err != nil {
 		text("aof_error", err.Error())
 	}
-	if master := s.Replication().Master; master != nil && !master.IsUp && master.Failure != "" {
-		text("master_link_error", master.Failure)
+	if master := s.Replication().Master; master != nil && !master.IsUp && master.Failure != nil {
+		text("master_link_error", master.Failure.Error())
+		line(b, "master_link_cause", linkCause(master.Failure))
 	}
 	flagLine(b, "snapshots_enabled", len(s.Config().Save) > 0)
 	flagLine(b, "budgets_at_risk", h.BudgetsAtRisk)
@@ -72,6 +77,10 @@ func infoHealth(s *Source, _ *stats.Totals, b *strings.Builder) {
 		for i, outage := range h.Outages {
 			text(fmt.Sprint("outage", i), outage)
 		}
+		for i, impasse := range h.Impasses {
+			encoded, _ := json.Marshal(impasse) // it has only strings
+			line(b, fmt.Sprint("impasse", i), string(encoded))
+		}
 	}
 	if !h.Revision.IsZero() {
 		line(b, "revision", h.Revision.String())
@@ -79,4 +88,15 @@ func infoHealth(s *Source, _ *stats.Totals, b *strings.Builder) {
 	if h.DivergedFile != "" {
 		text("diverged_file", h.DivergedFile)
 	}
+}
+
+// linkCause sorts the reasons why a replica cannot follow its master by their remedy.
+func linkCause(err error) string {
+	switch {
+	case errors.Is(err, replication.ErrPassword):
+		return problem.LinkPassword
+	case errors.Is(err, replication.ErrAnswer):
+		return problem.LinkAnswer
+	}
+	return problem.LinkOther
 }

@@ -51,11 +51,11 @@ func (f *Follower) Follow(k *Link) {
 		}
 		if wasUp {
 			f.Log.Warning("Connection with master lost: %v", err)
-			k.failure.Store("")
+			k.failure.Store(nil)
 			retry, failures = backoff{}, repeatFilter{}
 			continue
 		}
-		k.failure.Store(err.Error())
+		k.failure.Store(&err)
 		switch isNews := errors.Is(err, errResyncFailed) || failures.isNews(err.Error(), f.Clock.Uptime()); {
 		case isNews && k.HoldsOut():
 			f.Log.Warning("WARNING: The master %s started without data, so this replica keeps its keys and does not follow it. "+

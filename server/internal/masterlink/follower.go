@@ -143,7 +143,7 @@ type Link struct {
 	appliedNs   atomic.Int64 // the uptime when the stream last brought something
 	downSinceNs atomic.Int64 // the uptime when the link was lost; negative: it has never been up, or the keys were dropped since
 
-	failure atomic.Value // a string that says why the last attempt to connect has failed
+	failure atomic.Pointer[error] // why the last attempt to connect has failed
 
 	lacksCopy atomic.Bool // the server's keys are those of another history, of which this master knows nothing
 

@@ -10,7 +10,7 @@ type Status struct {
 	IsUp      bool
 	SilentFor time.Duration // since the master last sent something
 	DownFor   time.Duration // since the link was lost; negative: it has never been up, or the keys were dropped since
-	Failure   string        // why the last attempt to connect has failed; stale while IsUp
+	Failure   error         // why the last attempt to connect has failed; stale while IsUp
 
 	IsCopying        bool  // a full resync is being loaded
 	Copied, CopySize int64 // its bytes; the size is -1 if unknown
@@ -29,7 +29,10 @@ func (f *Follower) Status(k *Link) *Status {
 	if down >= 0 {
 		down = uptime - down
 	}
-	failure, _ := k.failure.Load().(string)
+	var failure error
+	if last := k.failure.Load(); last != nil {
+		failure = *last
+	}
 	return &Status{
 		Host: k.Host, Port: k.Port,
 		IsUp: state == linkUp, SilentFor: uptime - heard, DownFor: down, Failure: failure,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/server/internal/unittest"
 )
 
@@ -159,8 +160,8 @@ func TestLongStringsGoInBatches(t *testing.T) {
 				s.storeString(fmt.Sprint("{foo}", i), value, engine.NoExpiry)
 				names += fmt.Sprint(" {foo}", i)
 			}
-			s.answer = func(string) string { return "-ERR the value is not a TAT" }
-			check(t, "refusal", s.move(`"" 0 0 KEYS`+names), "ERR Target instance replied with error: ERR the value is not a TAT"+
+			s.answer = func(string) string { return "-" + persistence.ErrNotTAT.Error() }
+			check(t, "refusal", s.move(`"" 0 0 KEYS`+names), "ERR Target instance replied with error: "+persistence.ErrNotTAT.Error()+
 				" (the target keeps no strings: it has limits-only)")
 			check(t, "only some are sent", len(s.received) < count, true)
 			check(t, "keys left after it", s.Shards.Len(0), count)

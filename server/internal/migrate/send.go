@@ -59,7 +59,7 @@ func (k *movingKey) needsAsking(m *Migration) bool { return k.deleted && m.inClu
 
 // refusal returns MIGRATE's reply if the target has answered the key's command with an error.
 func (k *movingKey) refusal(reply string) error {
-	if !k.value.IsTAT() && strings.HasPrefix(reply, "ERR the value is not a TAT") {
+	if !k.value.IsTAT() && persistence.IsNotTATReply(reply) {
 		reply += " (the target keeps no strings: it has limits-only)"
 	}
 	return targetError(reply)

@@ -90,6 +90,7 @@ type consoleRequest struct {
 type consoleAnswer struct {
 	Reply any                  `json:"reply"`
 	Error string               `json:"error,omitempty"`
+	Code  string               `json:"code,omitempty"`  // of a signInError
 	Keys  []describe.RankedKey `json:"keys,omitempty"`  // of CL.TOP, if the request has Quoted
 	Usage object               `json:"usage,omitempty"` // in place of the reply of CL.USAGE, if the request has Quoted
 	Limit string               `json:"limit,omitempty"` // the request's, as it was understood
@@ -126,7 +127,7 @@ func posted[R pageRequest, A any](p *Port, respond func(*consoleSession, R) (A, 
 			})
 		}
 		if err != nil {
-			answer = consoleAnswer{Error: err.Error()}
+			answer = consoleAnswer{Error: err.Error(), Code: signInCode(err)}
 		}
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(answer) // fails only if the browser has gone

@@ -86,7 +86,7 @@ func explainAt(node *cluster.Node, err error) error {
 	switch answer, answered := errors.AsType[errorReply](err); {
 	case node == nil:
 	case strings.HasPrefix(string(answer), "WRONGPASS"): // although this node has accepted it
-		return fmt.Errorf("WRONGPASS this is kept on the node %s, which does not know this user and password", addressOf(node))
+		return signInError{"WRONGPASS", "this is kept on the node " + addressOf(node) + ", which does not know this user and password"}
 	case !answered:
 		return fmt.Errorf("this is kept on the node %s: %w", addressOf(node), err)
 	}

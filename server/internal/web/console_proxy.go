@@ -18,6 +18,8 @@ const (
 	proxyPath = "/proxy"
 	// signInHeader has User and Password as a query string. Authorization may be the proxy's own.
 	signInHeader = "Cellserver-Sign-In"
+	// codeHeader has the code of a signInError, where the answer is no JSON.
+	codeHeader = "Cellserver-Code"
 )
 
 // forwardingHeaders are how the names of headers that proxies add begin, in canonical form.
@@ -65,6 +67,7 @@ func (p *Port) withProxyRoutes(routes *http.ServeMux) http.Handler {
 			sent, _ := url.ParseQuery(r.Header.Get(signInHeader)) // what is malformed is missing
 			o := sessionOptions{User: sent.Get("User"), Password: sent.Get("Password")}
 			if err := p.inSession(r, o, func(*consoleSession) error { return nil }); err != nil {
+				w.Header().Set(codeHeader, signInCode(err))
 				http.Error(w, err.Error(), http.StatusForbidden)
 				return
 			}

@@ -24,10 +24,22 @@ const (
 )
 
 var (
-	errConsoleNeedsPassword = errors.New("a password is needed, as the console was not opened by an IP address or as localhost")
-	errProxyNeedsPassword   = errors.New("a password is needed, as the console was opened through a proxy")
+	errConsoleNeedsPassword = signInError{"NOAUTH", "a password is needed, as the console was not opened by an IP address or as localhost"}
+	errProxyNeedsPassword   = signInError{"NOAUTH", "a password is needed, as the console was opened through a proxy"}
 	errConsoleBusy          = errors.New("too many console commands are running, try again")
 )
+
+// A signInError is the console's own reason to ask for a sign-in. The page shows the text as it is, and
+// acts as it would on a server's error with that code.
+type signInError struct{ code, text string }
+
+func (e signInError) Error() string { return e.text }
+
+// signInCode returns the code of a signInError, or "".
+func signInCode(err error) string {
+	own, _ := errors.AsType[signInError](err)
+	return own.code
+}
 
 // sessionOptions are the fields that all requests of the page have.
 type sessionOptions struct {

@@ -80,7 +80,7 @@ func TestConsoleCommands(t *testing.T) {
 		{"by name with a password", "limiter.test", "no", `{"User":"alice","Password":"secret","Words":["DEL","k"]}`,
 			[]string{"+OK", ":1"}, `["AUTH" "alice" "secret"] ["DEL" "k"]`, `{"reply":1}`},
 		{"by name as a nopass user", "limiter.test", "no", `{"Password":"any","Words":["DEL","k"]}`, []string{"+OK"},
-			`["AUTH" "default" "any"]`, `{"reply":null,"error":"` + errConsoleNeedsPassword.Error() + `, and this user has none"}`},
+			`["AUTH" "default" "any"]`, `{"reply":null,"error":"` + errConsoleNeedsPassword.Error() + `, and this user has none","code":"NOAUTH"}`},
 		{"a quoted key", "", "no", `{"Quoted":true,"Words":["DEL","\"a\\xff\""]}`, []string{":1"},
 			`["DEL" "a\xff"]`, `{"reply":1}`},
 		{"a cut key", "", "no", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"*3\r\n+" + long + "\r\n:5\r\n+" + long + "."},

@@ -3,15 +3,14 @@ package gate
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/metrics"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/caller"
+	"github.com/cellserver/cellserver/internal/unknownpolicy"
 	"github.com/cellserver/cellserver/limiter"
 )
 
@@ -144,11 +143,10 @@ func (c *policyCounter) uses() (uses []*Use) {
 func (g *Gate) reportUnknownPolicies(b *batch) {
 	var names []string
 	for _, c := range b.counters {
-		if !c.isPolicy() || !errors.Is(c.named.err, limiter.ErrUnknownPolicy) {
+		if !c.isPolicy() {
 			continue
 		}
-		name, text := c.named.policy.Name, strings.ReplaceAll(c.named.err.Error(), `"`, "'")
-		if strings.Contains(text, "'"+name+"'") && !slices.Contains(names, name) {
+		if name := c.named.policy.Name; unknownpolicy.IsAbout(c.named.err, name) && !slices.Contains(names, name) {
 			names = append(names, name)
 			g.Report(metrics.UnknownPolicy, name)
 		}

@@ -1,10 +1,12 @@
 package status
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
 	"github.com/cellserver/cellserver/internal/describe"
@@ -26,6 +28,7 @@ func ownProblems(n *node) (found []*problem) {
 		if json.Unmarshal([]byte(encoded), p) != nil {
 			p = &problem{Kind: "unreadable", Text: "reports a problem in an unknown form.", Remedy: "Read its INFO health."}
 		}
+		p.AllowsRestart = p.AllowsRestart || allowsRestartByText(p.Text)
 		found = append(found, p)
 	}
 	return found
@@ -98,13 +101,14 @@ func checkLink(n *node) *problem {
 	if n.info["master_sync_in_progress"] == "1" {
 		return &problem{Kind: "resync", Text: "is still copying its master's keys.", Remedy: "Wait, and stop no other node meanwhile."}
 	}
-	cause := n.info["master_link_error"]
-	p := &problem{Kind: "link_down", Text: withCause("does not follow its master "+n.info.Master(), cause),
+	text := n.info["master_link_error"]
+	cause := cmp.Or(n.info["master_link_cause"], linkCauseByText(text))
+	p := &problem{Kind: "link_down", Text: withCause("does not follow its master "+n.info.Master(), text),
 		Remedy: "Check that the master runs, and that this node can reach it."}
 	switch {
-	case isOfLogin(cause):
+	case cause == shared.LinkPassword, isOfLogin(text):
 		p.Kind, p.Remedy = "masterauth", correctLogin
-	case strings.Contains(cause, "the master answers"), strings.Contains(cause, "NOMASTERLINK"):
+	case cause == shared.LinkAnswer, hasCode(text, "NOMASTERLINK"):
 		p.Remedy = "The master answers, but sends no copy. See to its own problem first, and keep this node's files."
 	case !n.tellsHealth():
 		p.Remedy += " Check its masterauth too."
@@ -114,11 +118,13 @@ func checkLink(n *node) *problem {
 
 const correctLogin = "Correct its masterauth and masteruser, in its file and with CONFIG SET."
 
-func isOfLogin(cause string) bool {
-	return strings.Contains(cause, "WRONGPASS") || strings.Contains(cause, "NOAUTH") || strings.Contains(cause, "refuses the password")
+// hasCode reports whether a reason quotes one of Redis's error codes.
+func hasCode(reason, code string) bool {
+	return slices.Contains(strings.FieldsFunc(reason, func(r rune) bool { return !unicode.IsLetter(r) }), code)
 }
 
-func isOfMemory(reason string) bool { return strings.Contains(reason, "OOM") }
+func isOfLogin(reason string) bool  { return hasCode(reason, "WRONGPASS") || hasCode(reason, "NOAUTH") }
+func isOfMemory(reason string) bool { return hasCode(reason, "OOM") }
 
 func checkReady(n *node) *problem {
 	reasons := strings.Join(slices.DeleteFunc(n.info.List("not_ready"), isOfMemory), "; ")

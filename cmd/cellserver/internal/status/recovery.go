@@ -1,6 +1,7 @@
 package status
 
 import (
+	"encoding/json"
 	"net"
 	"strconv"
 	"strings"
@@ -11,8 +12,7 @@ import (
 
 // This file says what each node has, and where to send which command, when a person has to decide.
 
-// outages returns what the leader says of masters that nobody replaces. Each of its lines has the cause in
-// the first sentence, and may end with a command.
+// outages returns what the leader says of masters that nobody replaces.
 func (g group) outages() []problem {
 	found := []problem{}
 	source := g.leader()
@@ -22,15 +22,27 @@ func (g group) outages() []problem {
 	if source == nil {
 		return found
 	}
-	for _, line := range source.info.List("outage") {
-		if advice, command, hasCommand := strings.Cut(line, " run: "); hasCommand || strings.Contains(line, "Start all its replicas") {
-			text, remedy, _ := strings.Cut(advice, ". ")
-			p := problem{Kind: "no_master", Text: text + ".", Remedy: remedy + ".", Page: "docs/operate/runbooks.md#no-replica-takes-over"}
-			if hasCommand {
-				p.Remedy, p.Command = remedy+" run:", command
-			}
-			found = append(found, p)
+	for _, i := range source.impasses() {
+		p := problem{Kind: "no_master", Text: i.Cause + ".", Remedy: i.Remedy, Command: i.Command, Page: "docs/operate/runbooks.md#no-replica-takes-over"}
+		if i.Command == "" {
+			p.Remedy += "."
 		}
+		found = append(found, p)
+	}
+	return found
+}
+
+// impasses returns those that the node has heard of from its leader.
+func (n *node) impasses() (found []cluster.Impasse) {
+	for _, encoded := range n.info.List("impasse") {
+		var i cluster.Impasse
+		if json.Unmarshal([]byte(encoded), &i) != nil {
+			i = cluster.Impasse{Cause: "The leader reports an outage in an unknown form", Remedy: "Read its INFO health"}
+		}
+		found = append(found, i)
+	}
+	if found == nil { // the node, or its leader, may be of 1.0.0
+		return impassesByText(n.info.List("outage"))
 	}
 	return found
 }
@@ -45,13 +57,13 @@ func (g group) adviseTakeover(p *problem) {
 	if shard == nil || len(g.where((*node).survives)) == len(g) {
 		return
 	}
-	copies, advice, _ := strings.Cut(shard.copies().Advice("TAKEOVER"), ". ")
-	p.Text += " " + copies + "."
-	if remedy, command, hasCommand := strings.Cut(advice, " run: "); hasCommand {
-		p.Remedy += " Before a recovery, make sure that they are stopped or have lost their dir. " + remedy + " run:"
-		p.Command = command
-	} else {
-		p.Remedy += " " + advice + "."
+	advice := shard.copies().Advice("TAKEOVER")
+	p.Text += " " + advice.Copies + "."
+	if advice.Command != "" {
+		p.Remedy += " Before a recovery, make sure that they are stopped or have lost their dir. " + advice.Step
+		p.Command = advice.Command
+	} else if advice.Step != "" {
+		p.Remedy += " " + advice.Step + "."
 	}
 }
 

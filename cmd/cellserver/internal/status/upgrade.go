@@ -1,11 +1,6 @@
 package status
 
-import (
-	"slices"
-	"strings"
-
-	shared "github.com/cellserver/cellserver/internal/problem"
-)
+import "slices"
 
 // This file has --nodes-only, by which a rolling restart decides whether it may stop the next node.
 
@@ -19,8 +14,7 @@ var kindsOfRollout = []string{"policies_differ", "settings_differ", "users_diffe
 // holdsUpRestart reports whether a problem means that a node is down, is not in sync or could not take
 // over. A kind that a later release reports does.
 func holdsUpRestart(p problem) bool {
-	isPair := strings.HasSuffix(p.Text, shared.OnlyTwoNodes) // a master that is stopped hands over while it still votes
-	return !isPair && !slices.Contains(kindsOfTraffic, p.Kind) && !slices.Contains(kindsOfRollout, p.Kind)
+	return !p.AllowsRestart && !slices.Contains(kindsOfTraffic, p.Kind) && !slices.Contains(kindsOfRollout, p.Kind)
 }
 
 // keepProblemsOfNodes turns the problems that do not hold up a restart into notes.

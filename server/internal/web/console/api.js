@@ -14,11 +14,16 @@ export function setUser(credentials) {
 // How an error ends if the server, or another node, has not answered the console in time.
 const timeout = /(read|write|dial) .*i\/o timeout$/;
 
+// MISCONF has one code for a change that was refused and one that was made but not saved, also from a node of 1.0.0.
+// So only these words of the server can tell them apart.
+const inEffect = "The change is in effect";
+
 // A Refusal is an error that the server has answered. `code` is its first word, such as NOPERM.
+// The console's own errors come with `ownCode`, and need no explanation.
 class Refusal extends Error {
-  constructor(text, command) {
-    const code = text.startsWith("a password is needed") ? "NOAUTH" : text.split(" ")[0];
-    super(explain(code, text, command));
+  constructor(text, command, ownCode) {
+    const code = ownCode || text.split(" ")[0];
+    super(ownCode ? sentence(text) : explain(code, text, command));
     this.code = code;
     this.isDenied = ["NOAUTH", "NOPERM", "WRONGPASS", "DENIED"].includes(code); // asking again will not help
     this.isUnanswered = timeout.test(text); // so the command may still run
@@ -29,9 +34,9 @@ function explain(code, text, command) {
   const who = user ? `The user ${user.User}` : "The default user";
   switch (code) {
     case "NOAUTH":
-      return text.startsWith(code) ? "This server needs a password." : sentence(text);
+      return "This server needs a password.";
     case "WRONGPASS":
-      return text.includes("node") ? sentence(text.slice(code.length + 1)) : "The user name or the password is wrong.";
+      return "The user name or the password is wrong.";
     case "NOPERM":
       if (text.includes("keys")) return `${who} has no access to this name.`;
       return `${who} is not allowed to do this. It needs the permission +${/'(.*)'/.exec(text)?.[1] ?? command.toLowerCase()}.`;
@@ -45,7 +50,7 @@ function explain(code, text, command) {
       return "A script keeps the server busy. Try again when it has ended.";
     case "MISCONF": {
       const cause = /AOF file: ([^.]*)/.exec(text)?.[1] ?? "A snapshot has failed";
-      const state = text.includes("is in effect") ? "The change is in effect, but a restart may lose it" : "Nothing has changed";
+      const state = text.includes(inEffect) ? "The change is in effect, but a restart may lose it" : "Nothing has changed";
       return `The server cannot write to its disk: ${cause}. ${state}. Do it again when the disk works.`;
     }
     case "MOVED":
@@ -79,7 +84,7 @@ export async function get(path) {
   if (response.status !== 403) throw new Error(text);
   isGuarded = true;
   if (asked && !signIn) return get(path);
-  const error = new Refusal(text.trim(), "");
+  const error = new Refusal(text.trim(), "", response.headers.get("Cellserver-Code"));
   if (error.isDenied) denied = { user: asked, error };
   throw error;
 }
@@ -90,7 +95,7 @@ export async function post(path, request, command) {
   const response = await send(path, { method: "POST", headers: { "Content-Type": "application/json" }, body });
   if (!response.ok) throw new Error(await response.text());
   const answer = await response.json();
-  if (answer.error) throw new Refusal(answer.error, command);
+  if (answer.error) throw new Refusal(answer.error, command, answer.code);
   return answer;
 }
 

@@ -178,7 +178,7 @@ func TestConsoleCommands(t *testing.T) {
 		{nil, `{"Words":["FLUSHALL"]}`, `200 OK {"reply":null,"error":"the console may not use this command"}`},
 		{nil, `{`, `200 OK {"reply":null,"error":"unexpected EOF"}`},
 		{nil, `{"DB":99,"Words":["DEL","k"]}`, `200 OK {"reply":null,"error":"ERR DB index is out of range"}`},
-		{byName, `{"Words":["DEL","k"]}`, `200 OK {"reply":null,"error":"a password is needed, as the console was not opened by an IP address or as localhost"}`},
+		{byName, `{"Words":["DEL","k"]}`, `200 OK {"reply":null,"error":"a password is needed, as the console was not opened by an IP address or as localhost","code":"NOAUTH"}`},
 		{byName, `{"User":"reader","Password":"wrong","Words":["DEL","k"]}`, `200 OK {"reply":null,"error":"WRONGPASS invalid username-password pair or user is disabled."}`},
 		{func(r *http.Request) { r.Header.Set("Origin", "http://evil.example") }, `{"Words":["DEL","k"]}`, `403 Forbidden cross-origin request detected*`},
 	} {
