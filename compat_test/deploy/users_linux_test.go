@@ -203,6 +203,7 @@ func (s userStore) useConsole(t *testing.T) {
 	command("CL.POLICY LIST", `"tokens"`)
 	command("CL.TOP", `"reply":[`)
 	command("CL.INSPECT "+id+" 0 1 3600", `"reply":[`)
+	post("/customer", fields{"ID": id}, `"verdict"`)
 	post("/key", fields{"Name": id}, `"kind":"timestamp"`)
 	post("/ranking", fields{"By": "DENIED"}, `{`)
 	post("/masters", fields{}, `"nodes":[{`)

@@ -1,9 +1,6 @@
 package describe
 
-import (
-	"strings"
-	"time"
-)
+import "strings"
 
 // Plural writes a count with its noun, as in "1 call" and "1,200 policies".
 func Plural(n int64, noun string) string {
@@ -29,25 +26,4 @@ func Wait(millis int64) string {
 		}
 	}
 	return Plural(seconds, "second")
-}
-
-// When says when a wait that begins now is over. It gives the date of a long one, in now's zone.
-func When(now time.Time, millis int64) string {
-	if millis < 120_000 {
-		return "in " + Wait(millis)
-	}
-	return "in " + Wait(millis) + ", on " + moment(now, millis)
-}
-
-// Until is When for a state that lasts so long.
-func Until(now time.Time, millis int64) string {
-	return "until " + moment(now, millis) + " (" + Wait(millis) + " from now)"
-}
-
-func moment(now time.Time, millis int64) string {
-	layout := "Mon 2 Jan, 15:04 MST"
-	if millis > 300*86400_000 {
-		layout = "Mon 2 Jan 2006, 15:04 MST"
-	}
-	return time.UnixMilli(now.UnixMilli() + millis).In(now.Location()).Round(time.Minute).Format(layout)
 }

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"net/http"
 	"slices"
-	"time"
 
 	"github.com/cellserver/cellserver/internal/describe"
 )
@@ -61,7 +60,7 @@ func (p *Port) serveConsole(mux *http.ServeMux) {
 	mux.Handle("POST /rows", posted(p, p.describeRows))
 	mux.Handle("POST /preview", posted(p, p.preview))
 	mux.Handle("POST /change", posted(p, p.change))
-	mux.Handle("POST /refusals", posted(p, p.findRefusals))
+	mux.Handle("POST /customer", posted(p, p.findCustomer))
 	mux.Handle("POST /key", posted(p, p.findKey))
 	mux.Handle("POST /ranking", posted(p, p.rankAll))
 }
@@ -92,7 +91,6 @@ type consoleAnswer struct {
 	Error string               `json:"error,omitempty"`
 	Code  string               `json:"code,omitempty"`  // of a signInError
 	Keys  []describe.RankedKey `json:"keys,omitempty"`  // of CL.TOP, if the request has Quoted
-	Usage object               `json:"usage,omitempty"` // in place of the reply of CL.USAGE, if the request has Quoted
 	Limit string               `json:"limit,omitempty"` // the request's, as it was understood
 }
 
@@ -160,9 +158,6 @@ func (p *Port) run(s *consoleSession, request consoleRequest) (answer consoleAns
 	answer.Reply, err = s.client.do(words...)
 	if err != nil && request.Follow {
 		answer.Reply, err = p.follow(s, words, err)
-	}
-	if err == nil && request.Quoted && words[0] == "CL.USAGE" {
-		answer.Reply, answer.Usage = nil, describeUsage(words[1], answer.Reply, time.Now())
 	}
 	return answer, err
 }

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"math"
 	"slices"
 	"strings"
 
@@ -94,13 +93,8 @@ func (p *Port) describeName(s *consoleSession, key string) keyAnswer {
 	default:
 		answer.NoDelete = "that needs the permission +del"
 	}
-	switch {
-	case p.Config().TopKeysPrivacy != "no":
-		answer.Unranked = "top-keys-privacy masks the names in the ranking"
-	case len(key) > topk.MaxKeyBytes:
+	if len(key) > topk.MaxKeyBytes {
 		answer.Unranked = "this name is too long for the ranking"
-	case p.denial(s, []string{"CL.TOP"}) != nil:
-		answer.Unranked = "that needs the permission +cl.top"
 	}
 	return answer
 }
@@ -111,12 +105,7 @@ func (p *Port) refusedKeys(s *consoleSession, key string, answer *keyAnswer) []d
 	if answer.Unranked != "" {
 		return nil
 	}
-	keys, err := describe.Refusals(func(words ...string) (any, error) {
-		only := p.doAt(s, ownerOf(p.View(), key), words)[0]
-		return only.reply, only.err
-	}, math.MaxInt32, false)
-	if err != nil {
-		answer.Unranked = "the ranking cannot be read"
-	}
+	keys, whyNot := p.refusalsAt(s, key)
+	answer.Unranked = whyNot
 	return slices.DeleteFunc(keys, func(k describe.RankedKey) bool { return k.Inexact != "" })
 }

@@ -9,11 +9,12 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
 	"github.com/cellserver/cellserver/internal/describe"
 	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/verdict"
 )
 
 // A key is one of CL.THROTTLE and its relatives.
 type key struct {
-	verdict
+	verdict.Verdict
 	Kind     describe.Kind `json:"kind"`
 	Refusals int64         `json:"refusals"`
 	Standing *standing     `json:"standing,omitempty"` // nil unless its limit is known
@@ -63,15 +64,15 @@ func (l *lookup) judgeKey(k *key, given *keyLimit) error {
 	if arguments, text, err := describe.InspectRankedRule(rule); err == nil && given == nil {
 		limit = &keyLimit{arguments, text, "that last refused this key"}
 	}
-	k.verdict = verdictWithoutLimit(k.Kind)
+	k.Verdict = verdictWithoutLimit(k.Kind)
 	if parsed, err := notation.ParseInPolicy(rule); err == nil && parsed.Count == 0 {
-		k.verdict = verdict{refused, "The next call is refused, if its limit is still 0", nil}
+		k.Verdict = verdict.Verdict{NextCall: verdict.Refused, Title: "The next call is refused, if its limit is still 0"}
 	}
 	if limit != nil {
 		fields, err := l.inspect(limit.arguments...)
 		switch {
 		case err == nil:
-			k.judge(fields, limit, l.now)
+			k.judge(fields, limit, l.words)
 		case remote.Code(err) != "WRONGTYPE":
 			return err
 		case given != nil:
@@ -87,25 +88,25 @@ func (l *lookup) judgeKey(k *key, given *keyLimit) error {
 	return nil
 }
 
-func verdictWithoutLimit(kind describe.Kind) verdict {
+func verdictWithoutLimit(kind describe.Kind) verdict.Verdict {
 	switch kind {
 	case describe.KindNone:
-		return verdict{unknown, "No key of this name was found", []string{
+		return verdict.Verdict{NextCall: verdict.Unknown, Title: "No key of this name was found", Reasons: []string{
 			"A key exists only while some of its limit is used. Either all of it is free, or the name is another: prefixes, capitals and spaces count.",
 		}}
 	case describe.KindString:
-		return verdict{unknown, "It holds a plain string", []string{"If your application counts with it, as with INCR, only the application knows the limit."}}
+		return verdict.Verdict{NextCall: verdict.Unknown, Title: "It holds a plain string", Reasons: []string{"If your application counts with it, as with INCR, only the application knows the limit."}}
 	}
 	example := map[describe.Kind]string{
 		describe.KindTimestamp: "15 30 60", describe.KindSliding: "100/1m sliding", describe.KindLog: "5/15m log", describe.KindPermits: "permits 5",
 	}[kind]
-	return verdict{unknown, "This key is in use", []string{
+	return verdict.Verdict{NextCall: verdict.Unknown, Title: "This key is in use", Reasons: []string{
 		fmt.Sprintf("A key does not store its limit. To see whether its next call passes, give the limit that your application sends, as in --limit %q.", example),
 	}}
 }
 
 // judge reads a reply of CL.INSPECT.
-func (k *key) judge(fields map[string]any, limit *keyLimit, now time.Time) {
+func (k *key) judge(fields map[string]any, limit *keyLimit, w verdict.Wording) {
 	number := func(name string) int64 {
 		n, _ := fields[name].(int64)
 		return n
@@ -120,13 +121,13 @@ func (k *key) judge(fields map[string]any, limit *keyLimit, now time.Time) {
 	}
 	s := &standing{Rule: limit.text, Limit: number("limit"), Remaining: number("remaining"), RetryAfterMillis: -1, ResetAfterMillis: max(0, millis("full_in"))}
 	s.Used = s.Limit - s.Remaining + number("owed")
-	k.Standing, k.verdict = s, verdict{passes, "The next call passes", []string{}}
+	k.Standing, k.Verdict = s, verdict.Verdict{NextCall: verdict.Passes, Title: "The next call passes", Reasons: []string{}}
 	if s.Remaining <= 0 {
 		s.RetryAfterMillis = millis("next_token_in")
-		k.verdict = verdict{refused, "The next call is refused", []string{passAgain(now, s.RetryAfterMillis)}}
+		k.Verdict = verdict.Verdict{NextCall: verdict.Refused, Title: "The next call is refused", Reasons: []string{w.PassAgain(s.RetryAfterMillis)}}
 		_, notBucket := strconv.Atoi(limit.arguments[0])
 		if notBucket == nil && s.RetryAfterMillis > 0 {
-			k.allowForWaiting(now)
+			k.allowForWaiting(w)
 		}
 	}
 	if k.Refusals > 0 { // the refused calls may have had another cost or limit
@@ -135,7 +136,7 @@ func (k *key) judge(fields map[string]any, limit *keyLimit, now time.Time) {
 }
 
 // allowForWaiting corrects the verdict on an empty bucket, in which CL.SCHEDULE can still book a turn.
-func (k *key) allowForWaiting(now time.Time) {
+func (k *key) allowForWaiting(w verdict.Wording) {
 	wait := k.Standing.RetryAfterMillis
 	switch {
 	case k.maxWaitMillis == 0 && k.Refusals > 0:
@@ -145,10 +146,10 @@ func (k *key) allowForWaiting(now time.Time) {
 		return
 	case wait <= k.maxWaitMillis:
 		k.Standing.RetryAfterMillis = -1
-		k.verdict = verdict{passes, "The next call books a turn", []string{"That turn comes " + describe.When(now, wait) + "."}}
+		k.Verdict = verdict.Verdict{NextCall: verdict.Passes, Title: "The next call books a turn", Reasons: []string{"That turn comes " + w.When(wait) + "."}}
 	default:
 		k.Standing.RetryAfterMillis = wait - k.maxWaitMillis
-		k.Reasons = []string{passAgain(now, k.Standing.RetryAfterMillis)}
+		k.Reasons = []string{w.PassAgain(k.Standing.RetryAfterMillis)}
 	}
 	k.Reasons = append(k.Reasons, "The last refused call was CL.SCHEDULE with a wait of up to "+describe.Wait(k.maxWaitMillis)+".")
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/internal/describe"
 	"github.com/cellserver/cellserver/internal/notation"
-	policyfile "github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/internal/verdict"
 )
 
 // This file allows for calls that name their plan, as in api:pro. The server does not store that name, so
@@ -18,7 +19,7 @@ import (
 // A variant is a policy as a call with this word would find it.
 type variant struct {
 	word string
-	policy
+	verdict.Policy
 }
 
 func (v variant) passes() bool { return v.RefusedBy == "" }
@@ -37,7 +38,7 @@ func (l *lookup) readFile() (lines [][]string, err error) {
 }
 
 // readVariants returns them by policy, for the policies in which nothing has chosen a plan.
-func (l *lookup) readVariants(c *caller, file [][]string) (map[string][]variant, error) {
+func (l *lookup) readVariants(c *verdict.Caller, file [][]string) (map[string][]variant, error) {
 	variants, byPlan := map[string][]variant{}, map[string][]string{}
 	for _, p := range c.Policies {
 		if p.Plan == "" {
@@ -67,7 +68,7 @@ func (l *lookup) readVariants(c *caller, file [][]string) (map[string][]variant,
 
 // allowForPlans replaces each policy by its likeliest variant, unless the user has named the policies,
 // and says where another variant would give another answer.
-func (l *lookup) allowForPlans(c *caller, areNamed bool) error {
+func (l *lookup) allowForPlans(c *verdict.Caller, areNamed bool) error {
 	if c.Blocked != 0 || c.Exempt != 0 || len(c.Policies) == 0 {
 		return nil
 	}
@@ -85,9 +86,9 @@ func (l *lookup) allowForPlans(c *caller, areNamed bool) error {
 		if all := variants[p.Name]; len(all) > 1 {
 			likely := all[:1]
 			if !areNamed {
-				likely = l.likely(all, c.refusals)
+				likely = l.likely(all, c.Refusals)
 			}
-			*p = c.choose(all, likely, l)
+			*p = l.choose(c, all, likely)
 		}
 		if ban := banOf(*p, file); ban != "" {
 			c.Assumptions = append(c.Assumptions, "This assumes that the caller waits: a refused call of "+p.Name+" starts a ban of "+ban+".")
@@ -109,24 +110,26 @@ func (l *lookup) likely(all []variant, refusals []describe.RankedKey) []variant 
 	}
 	narrow(func(v variant) bool { return !l.callsNamePlans && v.Plan == "" })
 	narrow(func(v variant) bool { return v.hasRefused(refusals) })
-	narrow(func(v variant) bool { return !v.isOff() })
+	narrow(func(v variant) bool { return !v.IsOff() })
 	return likely
 }
 
 // hasUsageOf reports whether v has all counters that are in use under the other variant.
 func (v variant) hasUsageOf(other variant) bool {
-	return !slices.ContainsFunc(other.Limits, func(used limit) bool { return used.Used > 0 && !slices.ContainsFunc(v.Limits, used.sharesCounter) })
+	return !slices.ContainsFunc(other.Limits, func(used verdict.Limit) bool {
+		return used.Used > 0 && !slices.ContainsFunc(v.Limits, func(own verdict.Limit) bool { return shareCounter(used, own) })
+	})
 }
 
-func (l limit) sharesCounter(other limit) bool {
+func shareCounter(l, other verdict.Limit) bool {
 	a, errA := notation.ParseInPolicy(l.Rule)
 	b, errB := notation.ParseInPolicy(other.Rule)
-	return l.Name == other.Name && (errA != nil || errB != nil || policyfile.SameCounter(&policyfile.Limit{Rule: a}, &policyfile.Limit{Rule: b}))
+	return l.Name == other.Name && (errA != nil || errB != nil || policy.SameCounter(&policy.Limit{Rule: a}, &policy.Limit{Rule: b}))
 }
 
 // hasRefused ignores a limit that the caller has exceeded, since it may have moved to a higher plan.
 func (v variant) hasRefused(refusals []describe.RankedKey) bool {
-	return slices.ContainsFunc(v.Limits, func(l limit) bool {
+	return slices.ContainsFunc(v.Limits, func(l verdict.Limit) bool {
 		return (l.Used <= l.Limit || l.Limit == 0) &&
 			slices.ContainsFunc(refusals, func(k describe.RankedKey) bool { return k.Limit == v.Name+" "+l.Name && k.Rule == l.Rule })
 	})
@@ -134,24 +137,24 @@ func (v variant) hasRefused(refusals []describe.RankedKey) bool {
 
 // choose returns the variant to show. If the likely ones disagree, that is one which passes, and the
 // caller's verdict is left open.
-func (c *caller) choose(all, likely []variant, l *lookup) policy {
+func (l *lookup) choose(c *verdict.Caller, all, likely []variant) verdict.Policy {
 	chosen := likely[max(0, slices.IndexFunc(likely, variant.passes))]
-	chosen.isCalledPlan = chosen.Plan != ""
+	chosen.IsCalledPlan = chosen.Plan != ""
 	disagrees := func(v variant) bool { return v.passes() != chosen.passes() }
 	if slices.ContainsFunc(likely, disagrees) {
 		for _, v := range all {
 			if v.passes() {
-				c.byPlan = append(c.byPlan, v.word+": The call passes.")
+				c.ByPlan = append(c.ByPlan, v.word+": The call passes.")
 			} else {
-				c.byPlan = append(c.byPlan, v.word+": "+v.reason(l.now))
+				c.ByPlan = append(c.ByPlan, v.word+": "+v.Reason(l.words))
 			}
 		}
-		return chosen.policy
+		return chosen.Policy
 	}
 	var others []string
 	for _, v := range all {
 		// A plan that is switched off refuses everybody, which matters only where calls name plans.
-		if disagrees(v) && (l.callsNamePlans || !v.isOff()) {
+		if disagrees(v) && (l.callsNamePlans || !v.IsOff()) {
 			others = append(others, v.word)
 		}
 	}
@@ -162,14 +165,14 @@ func (c *caller) choose(all, likely []variant, l *lookup) policy {
 	if len(others) > 0 {
 		text += ". A call of " + strings.Join(others, " or ") + map[bool]string{true: " is refused", false: " passes"}[chosen.passes()]
 	}
-	if len(others) > 0 || chosen.Plan != "" || l.callsNamePlans && chosen.isInUse() {
+	if len(others) > 0 || chosen.Plan != "" || l.callsNamePlans && chosen.IsInUse() {
 		c.Assumptions = append(c.Assumptions, text+".")
 	}
-	return chosen.policy
+	return chosen.Policy
 }
 
 // banOf returns the length of the ban that the next call would start, or "".
-func banOf(p policy, file [][]string) (length string) {
+func banOf(p verdict.Policy, file [][]string) (length string) {
 	for _, word := range []string{p.Name, p.Name + ":" + p.Plan} {
 		for _, line := range file {
 			if p.RefusedBy == "limit" && line[0] == word && line[1] == p.Decisive {

@@ -4,13 +4,12 @@ import (
 	"errors"
 	"math"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
 	"github.com/cellserver/cellserver/internal/describe"
-	policyfile "github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/topk"
+	"github.com/cellserver/cellserver/internal/verdict"
 )
 
 // maxSimilarKeys is how many other keys a report suggests.
@@ -32,21 +31,6 @@ func (l *lookup) readRefusals() (err error) {
 	return err
 }
 
-// refusalsOf returns the caller's recent refusals in the policies that are shown.
-func (l *lookup) refusalsOf(c *caller) (own []describe.RankedKey) {
-	prefix := string(policyfile.AppendPrefix(nil, []byte(l.name)))
-	for _, k := range l.refused {
-		if k.Customer != describe.Name(l.name) && k.Hashed != prefix || k.Reason == "shadow" {
-			continue
-		}
-		name, _, _ := strings.Cut(k.Limit, " ")
-		if name == "" || slices.ContainsFunc(c.Policies, func(p policy) bool { return p.Name == name }) {
-			own = append(own, k)
-		}
-	}
-	return own
-}
-
 // similarKeys leads from alice to the key that an application or a library has built from that.
 func (l *lookup) similarKeys() (names []string) {
 	name := describe.Name(l.name)
@@ -62,12 +46,12 @@ func (l *lookup) similarKeys() (names []string) {
 // allowForKeys corrects a verdict that would pass by the recently refused keys that are built from the
 // name. One that has the name as its hash tag, as the libraries' keys do, is taken to be the caller's.
 func (l *lookup) allowForKeys(r *report) {
-	var v *verdict
+	var v *verdict.Verdict
 	switch {
-	case r.Caller != nil && r.Caller.NextCall != refused:
-		v = &r.Caller.verdict
+	case r.Caller != nil && r.Caller.NextCall != verdict.Refused:
+		v = &r.Caller.Verdict
 	case r.Caller == nil && !r.Key.isKnown():
-		v = &r.Key.verdict
+		v = &r.Key.Verdict
 	default:
 		return
 	}
@@ -79,16 +63,16 @@ func (l *lookup) allowForKeys(r *report) {
 		other, k := *l, &key{}
 		other.name, _ = describe.ParseName(ranked.Name) // describe has written it
 		isOwn := strings.Contains(other.name, "{"+l.name+"}")
-		if !isOwn && v.NextCall != passes || other.judgeKey(k, nil) != nil || k.NextCall != refused {
+		if !isOwn && v.NextCall != verdict.Passes || other.judgeKey(k, nil) != nil || k.NextCall != verdict.Refused {
 			continue
 		}
 		if isOwn {
-			*v = verdict{refused, "The next call is refused by the key " + ranked.Name, k.Reasons}
+			*v = verdict.Verdict{NextCall: verdict.Refused, Title: "The next call is refused by the key " + ranked.Name, Reasons: k.Reasons}
 			return
 		}
-		*v = verdict{unknown, "The next call is refused if it uses the key " + ranked.Name, k.Reasons}
+		*v = verdict.Verdict{NextCall: verdict.Unknown, Title: "The next call is refused if it uses the key " + ranked.Name, Reasons: k.Reasons}
 	}
-	if hasKeys := r.Key != nil || len(r.Similar) > 0; v.NextCall == passes && hasKeys {
+	if hasKeys := r.Key != nil || len(r.Similar) > 0; v.NextCall == verdict.Passes && hasKeys {
 		r.Caller.Assumptions = append(r.Caller.Assumptions, "This assumes that no limit outside the policies refuses the call.")
 	}
 }

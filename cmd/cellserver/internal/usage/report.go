@@ -5,30 +5,30 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
 	"github.com/cellserver/cellserver/internal/describe"
+	"github.com/cellserver/cellserver/internal/verdict"
 )
 
 // maxIdlePolicies is up to how many policies the table also has those that the caller does not use.
 const maxIdlePolicies = 10
 
 type report struct {
-	Name    string   `json:"name"` // as describe.Name writes it
-	Caller  *caller  `json:"caller,omitempty"`
-	Key     *key     `json:"key,omitempty"`
-	Similar []string `json:"similar_keys,omitempty"`
-	Notes   []string `json:"notes"`
+	Name    string          `json:"name"` // as describe.Name writes it
+	Caller  *verdict.Caller `json:"caller,omitempty"`
+	Key     *key            `json:"key,omitempty"`
+	Similar []string        `json:"similar_keys,omitempty"`
+	Notes   []string        `json:"notes"`
 
-	now time.Time
+	words verdict.Wording
 }
 
 // dropUnknown keeps both the caller and the key only if both exist.
 func (r *report) dropUnknown() {
 	switch {
 	case r.Caller == nil || r.Key == nil:
-	case !r.Caller.isKnown() && (r.Key.isKnown() || len(r.Caller.Policies) == 0):
+	case !r.Caller.IsKnown() && (r.Key.isKnown() || len(r.Caller.Policies) == 0):
 		r.Caller = nil
 	case !r.Key.isKnown():
 		r.Key = nil
@@ -38,23 +38,23 @@ func (r *report) dropUnknown() {
 // WriteText prints the report for people.
 func (r *report) WriteText(out io.Writer) {
 	if c := r.Caller; c != nil {
-		c.verdict.write(out, "Caller "+r.Name)
+		writeVerdict(out, "Caller "+r.Name, c.Verdict)
 		for _, assumption := range c.Assumptions {
 			term.Paragraph(out, "  ", assumption)
 		}
-		c.writeLimits(out)
+		writeLimits(out, c)
 		for i, a := range c.Assignments {
 			if i == 0 {
 				fmt.Fprintln(out, "\nAssigned:")
 			}
-			term.Paragraph(out, "- ", a.inWords(r.now))
+			term.Paragraph(out, "- ", inWords(a, r.words))
 		}
 	}
 	if k := r.Key; k != nil {
 		if r.Caller != nil {
 			fmt.Fprintln(out)
 		}
-		k.verdict.write(out, "Key "+r.Name)
+		writeVerdict(out, "Key "+r.Name, k.Verdict)
 		if s := k.Standing; s != nil {
 			fmt.Fprintln(out)
 			term.Table(out, []string{"RULE", ">USED", ">LEFT", "RESETS IN"}, [][]string{
@@ -68,23 +68,23 @@ func (r *report) WriteText(out io.Writer) {
 	term.Notes(out, r.Notes)
 }
 
-func (v verdict) write(out io.Writer, subject string) {
+func writeVerdict(out io.Writer, subject string, v verdict.Verdict) {
 	term.Paragraph(out, "", subject+": "+v.Title+".")
 	for _, reason := range v.Reasons {
 		term.Paragraph(out, "  ", reason)
 	}
 }
 
-func (c *caller) writeLimits(out io.Writer) {
+func writeLimits(out io.Writer, c *verdict.Caller) {
 	var rows [][]string
 	var idle int64
 	for _, p := range c.Policies {
-		if len(c.Policies) > maxIdlePolicies && !p.isInUse() {
+		if len(c.Policies) > maxIdlePolicies && !p.IsInUse() {
 			idle++
 			continue
 		}
 		name := p.Name
-		if p.isCalledPlan {
+		if p.IsCalledPlan {
 			name += ":" + p.Plan
 		}
 		for _, l := range p.Limits {
@@ -92,7 +92,7 @@ func (c *caller) writeLimits(out io.Writer) {
 			if l.Limit < 0 {
 				left = "-"
 			}
-			rows = append(rows, []string{name + " " + l.Name, l.Rule, describe.Number(l.Used), left, resetsIn(l.ResetAfterMillis), p.stateOf(l)})
+			rows = append(rows, []string{name + " " + l.Name, l.Rule, describe.Number(l.Used), left, resetsIn(l.ResetAfterMillis), stateOf(p, l)})
 		}
 	}
 	if len(rows) > 0 {
@@ -104,7 +104,7 @@ func (c *caller) writeLimits(out io.Writer) {
 	}
 }
 
-func (p policy) stateOf(l limit) string {
+func stateOf(p verdict.Policy, l verdict.Limit) string {
 	switch {
 	case p.RefusedBy == "block":
 		return "blocked"
@@ -125,7 +125,7 @@ func resetsIn(millis int64) string {
 	return describe.Wait(millis)
 }
 
-func (a assignment) inWords(now time.Time) string {
+func inWords(a verdict.Assignment, w verdict.Wording) string {
 	text := cmp.Or(map[string]string{
 		"plan":   "Plan " + a.Value,
 		"cycle":  "Billing day " + a.Value,
@@ -135,7 +135,7 @@ func (a assignment) inWords(now time.Time) string {
 		"exempt": "Exempt from all limits",
 	}[a.Kind], "Unknown")
 	if a.EndsInMillis > 0 {
-		text += ", " + describe.Until(now, a.EndsInMillis)
+		text += ", " + w.Until(a.EndsInMillis)
 	}
 	text += map[string]string{
 		"covered":   "; a temporary assignment applies instead",

@@ -10,6 +10,7 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
 	"github.com/cellserver/cellserver/internal/describe"
+	"github.com/cellserver/cellserver/internal/verdict"
 )
 
 // Command is cellserver usage.
@@ -30,7 +31,7 @@ type lookup struct {
 	session *remote.Session
 	address string // of the node that has answered last
 	name    string
-	now     time.Time // by the server's clock
+	words   verdict.Wording
 	refused []describe.RankedKey
 
 	callsNamePlans bool // the name's master has had such a call since its start
@@ -72,10 +73,11 @@ func run(call *cli.Call) error {
 	if err != nil {
 		return err
 	}
-	l := lookup{session: session, address: entry.Address, name: name, now: time.Now()}
+	now := time.Now()
 	if micros := entry.Info.Int("server_time_usec"); micros > 0 {
-		l.now = time.UnixMicro(micros)
+		now = time.UnixMicro(micros)
 	}
+	l := lookup{session: session, address: entry.Address, name: name, words: verdict.ForTerminal(now)}
 	r, err := l.read(call.Values("policy"), given)
 	if err != nil {
 		return fmt.Errorf("%s: %w", l.address, err)
@@ -86,7 +88,7 @@ func run(call *cli.Call) error {
 
 // read looks for a caller unless a limit is given, and for a key unless policies are.
 func (l *lookup) read(policies []string, given *keyLimit) (*report, error) {
-	r := &report{Name: describe.Name(l.name), Notes: []string{}, now: l.now}
+	r := &report{Name: describe.Name(l.name), Notes: []string{}, words: l.words}
 	var callerErr, keyErr error
 	if given == nil {
 		r.Caller, callerErr = l.readCaller(policies)
@@ -108,11 +110,11 @@ func (l *lookup) read(policies []string, given *keyLimit) (*report, error) {
 		r.Notes = append(r.Notes, fmt.Sprintf("Recent refusals are not shown: %v.", err))
 	}
 	if r.Caller != nil {
-		r.Caller.refusals = l.refusalsOf(r.Caller)
+		r.Caller.FindRefusals(l.name, l.refused)
 		if err := l.allowForPlans(r.Caller, len(policies) > 0); err != nil {
 			return nil, err
 		}
-		r.Caller.judge(l.now)
+		r.Caller.Judge(l.words)
 	}
 	if r.Key != nil {
 		if err := l.judgeKey(r.Key, given); err != nil {
@@ -125,4 +127,12 @@ func (l *lookup) read(policies []string, given *keyLimit) (*report, error) {
 		l.allowForKeys(r)
 	}
 	return r, nil
+}
+
+func (l *lookup) readCaller(policies []string) (*verdict.Caller, error) {
+	reply, err := l.do("CL.USAGE", policies...)
+	if err != nil {
+		return nil, err
+	}
+	return verdict.ParseCaller(reply)
 }

@@ -1,13 +1,15 @@
-// What the page shows of a customer. `customer` is the reply of CL.USAGE, with the functions that
+// What the page shows of a customer. `customer` is the answer of /customer, with the functions that
 // customer.js adds.
 import { block, changeBillingDay, changePlan, endTemporary, erase, liftBan, remove, reset, unblock } from "./actions.js";
 import { fragmentOf } from "./address.js";
 import { button, el, name } from "./dom.js";
 import { assignmentEnd, assignmentText, billingDay, exact, moment, plural, until, wait } from "./format.js";
 import { mayRaise, raise } from "./raise.js";
-import { active, isInUse, isOff, verdict } from "./verdict.js";
 
 const tag = (text, tone = "") => el("span", { class: "tag " + tone }, text);
+
+// active returns the assignment of a kind that is in force.
+const active = (customer, kind) => customer.assignments.find((a) => a.kind === kind && a.state === "active");
 
 // action makes a button that changes something. `subject` tells a screen reader which of its kind it is.
 function action(customer, text, act, subject) {
@@ -15,7 +17,7 @@ function action(customer, text, act, subject) {
 }
 
 export function summary(customer) {
-  const { tone, title, lines } = verdict(customer), warned = customer.assignments.filter(({ warning }) => warning);
+  const { tone, title, lines } = customer.verdict, warned = customer.assignments.filter(({ warning }) => warning);
   return [
     el("div", { class: "heading" },
       el("div", {}, el("h3", { id: "customer-name", tabindex: -1 }, name(customer.id)), el("p", { id: "plan", class: "note" }, planText(customer)),
@@ -25,7 +27,8 @@ export function summary(customer) {
         action(customer, "Billing day", () => changeBillingDay(customer)),
         action(customer, "Reset all usage", () => reset(customer)),
         customer.blocked ? action(customer, "Unblock", () => unblock(customer)) : action(customer, "Block", () => block(customer)))),
-    el("div", { id: "verdict", class: "banner " + tone }, el("b", {}, title), lines.map((line) => el("p", {}, line)),
+    el("div", { id: "verdict", class: "banner " + tone }, el("b", {}, title),
+      lines.map((parts) => el("p", {}, parts.map((part) => (typeof part === "number" ? moment(part) : part)).join(""))),
       customer.trimmed && el("p", {}, "This ID begins or ends with a space. ",
         button(["Find ", name(customer.trimmed)], () => customer.find(customer.trimmed), { class: "link" }))),
     warned.length > 0 && el("div", { id: "assignment-warnings", class: "banner warn" },
@@ -49,7 +52,7 @@ export function policyCards(customer, policies) {
   return policies.map((policy) => el("div", { class: "policy", role: "group", "aria-label": `Policy ${policy.policy}` },
     el("div", { class: "heading" },
       el("h4", {}, policy.policy, " ", policyTag(customer, policy)),
-      isInUse(policy) && el("div", { class: "buttons" },
+      policy.is_in_use && el("div", { class: "buttons" },
         action(customer, "Reset usage", () => reset(customer, policy.policy), policy.policy),
         policy.ban_ends_in_ms !== null && action(customer, "Lift ban", () => liftBan(customer, policy.policy), policy.policy))),
     policy.limits.map((limit) => limitRow(customer, policy, limit))));
@@ -57,7 +60,7 @@ export function policyCards(customer, policies) {
 
 function policyTag({ now }, policy) {
   const { refused_by, ban_ends_in_ms } = policy;
-  if (isOff(policy)) return tag("Switched off");
+  if (policy.is_off) return tag("Switched off");
   if (ban_ends_in_ms !== null) return tag(`Banned until ${moment(now + ban_ends_in_ms)}`, "bad");
   return refused_by === "limit" && tag("Refusing", "bad");
 }

@@ -4,12 +4,10 @@ import { assignmentList, footer, policyCards, summary } from "./customer-view.js
 import { $, button, el, show } from "./dom.js";
 import { plural } from "./format.js";
 import { server } from "./server.js";
-import { isInUse, isOff } from "./verdict.js";
 
 const pageSize = 8; // policies shown at first, and added by "Show more"
-const maxNamedPolicies = 64; // in one command
 
-let lookup; // { search, usage, shown, order }. The search keeps callPlan and refusalsDenied.
+let lookup; // { search, usage, shown, order }. The search keeps callPlan.
 let planRequests = 0;
 let plans = [], lines = [], plansError; // of the policy file
 
@@ -29,34 +27,10 @@ export async function loadPlans() {
   return plansError;
 }
 
-// askForUsage gets the usage in all policies, as calls that name callPlan would find it.
-async function askForUsage({ id, db, callPlan = "" }) {
-  const { usage } = await ask(["CL.USAGE", id], { DB: db });
-  const inFile = new Set(lines.map((line) => line.split(" ")[0]));
-  const named = usage.policies.map(({ policy }) => `${policy}:${callPlan}`).filter((word) => inFile.has(word));
-  while (named.length > 0) {
-    const answer = await ask(["CL.USAGE", id, ...named.splice(0, maxNamedPolicies)], { DB: db });
-    usage.policies = usage.policies.map((old) => answer.usage.policies.find(({ policy }) => policy === old.policy) ?? old);
-  }
-  return usage;
-}
-
-// askForRefusals returns { refusals, unknown }, where unknown says why there may be others. It never fails.
-async function askForRefusals(asked) {
-  if (server.master) return { refusals: [], unknown: "only the master knows them" };
-  try {
-    return asked.refusalsDenied ?? (await post("refusals", { ID: asked.id, DB: asked.db }, "CL.TOP"));
-  } catch (error) {
-    if (error.code !== "NOPERM") return { refusals: [], unknown: "the ranking cannot be read" };
-    return (asked.refusalsDenied = { refusals: [], unknown: "that needs the permission +cl.top" }); // each further try would be an entry in ACL LOG
-  }
-}
-
-// readCustomer returns the usage of a search's name, with its `recent` refusals.
-export async function readCustomer(search) {
-  const usage = await askForUsage(search);
-  usage.recent = usage.policies.length > 0 ? await askForRefusals(search) : { refusals: [] };
-  return usage;
+// readCustomer returns the usage of a search's name with its verdict, as calls that name callPlan would find it.
+export function readCustomer({ id, db, callPlan = "" }) {
+  const withPlans = new Set(lines.map((line) => line.split(" ")[0]).filter((word) => word.endsWith(":" + callPlan)));
+  return post("customer", { ID: id, DB: db, WithPlans: [...withPlans], IsReplica: Boolean(server.master) }, "CL.USAGE");
 }
 
 // showCustomer shows the usage that a search has read, or none.
@@ -69,7 +43,7 @@ export function showCustomer(search, usage) {
   if (usage) {
     // What matters comes first. The order then stays, so that nothing moves from under the pointer.
     const isAssigned = ({ policy }) => usage.assignments.some((a) => a.policy === policy);
-    const rank = (policy) => (policy.status && policy.refused_by !== "block" && !isOff(policy) ? 0 : isInUse(policy) || isAssigned(policy) ? 1 : 2);
+    const rank = (policy) => (policy.status && policy.refused_by !== "block" && !policy.is_off ? 0 : policy.is_in_use || isAssigned(policy) ? 1 : 2);
     lookup.order ??= new Map(usage.policies.toSorted((a, b) => rank(a) - rank(b)).map(({ policy }, i) => [policy, i]));
   }
   render();
@@ -85,7 +59,7 @@ function customerOf(usage, { db, callPlan = "", find, refresh }) {
     isReadOnly: Boolean(server.master),
     plans,
     plansError,
-    reload: async () => customerOf(await askForUsage(asked), asked),
+    reload: async () => customerOf(await readCustomer(asked), asked),
     refresh() {
       document.dispatchEvent(new Event("customerchange"));
       return refresh();

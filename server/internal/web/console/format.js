@@ -34,9 +34,6 @@ export function moment(ms) {
   return [day.replace(",", ""), time].map((part) => part.replaceAll(" ", "\u00a0")).join(", ");
 }
 
-// when says when a wait that began at `now` is over.
-export const when = (now, ms) => `in ${wait(ms)}` + (ms < 120000 ? "" : `, on ${moment(now + ms)}`);
-
 // until says when an assignment ends.
 export const until = ({ ends_at, ends_in_ms }) => `until ${moment(ends_at * 1000)} (${wait(ends_in_ms)} from now)`;
 

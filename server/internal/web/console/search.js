@@ -6,7 +6,6 @@ import { readKey, showKey } from "./key.js";
 import { keyVerdict, otherKeys } from "./key-view.js";
 import { offerDatabase, server } from "./server.js";
 import { problem } from "./signin.js";
-import { isKnown, verdict } from "./verdict.js";
 
 // search is { id, db, keyDB, parts, key, customer, find, refresh }. db is the customer's database, and keyDB the
 // key's, once that is known. key and customer are the latest answers, or { error }. parts has "key" and
@@ -78,7 +77,7 @@ async function load() {
   Object.assign(search, { key, customer, keyDB: search.keyDB ?? key.state?.db });
   const { parts } = search;
   if (search.keyDB !== undefined) parts.add("key");
-  if (!customer.error && isKnown(customer)) parts.add("customer");
+  if (!customer.error && customer.is_known) parts.add("customer");
   if (parts.size === 0 && key.similar?.length > 0) parts.add("key");
   if (parts.size === 0 && customer.policies?.length > 0) parts.add("customer");
   if (parts.size === 0 && !key.error) parts.add("key");
@@ -121,7 +120,7 @@ function notes(key, customer) {
     key && key.state.kind !== "none" && customer
       && el("p", {}, "This name is both a key and a customer. They are counted apart, and each button changes only one of them."),
     key && el("span", { class: "unseen" }, `${key.name}: ${keyVerdict(key).title}. `),
-    customer && el("span", { class: "unseen" }, `${customer.id}: ${verdict(customer).title}`),
+    customer && el("span", { class: "unseen" }, `${customer.id}: ${customer.verdict.title}`),
   ];
 }
 

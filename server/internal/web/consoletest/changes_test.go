@@ -53,20 +53,18 @@ func consoleCommands(lines string) (commands [][]string) {
 // seenByConsole returns the version of a customer's assignments, and the top-up among them.
 func seenByConsole(t *testing.T, s *testServer, id string) (version string, topUp int) {
 	var answer struct {
-		Usage struct {
-			Version     string
-			Assignments []struct{ Kind, Value string }
-		}
+		Version     string
+		Assignments []struct{ Kind, Value string }
 	}
-	if failure := postAsSupport(t, s, "/command", map[string]any{"Quoted": true, "Follow": true, "Words": []string{"CL.USAGE", id}}, &answer); failure != "" {
+	if failure := postAsSupport(t, s, "/customer", map[string]any{"ID": id}, &answer); failure != "" {
 		t.Error(failure)
 	}
-	for _, a := range answer.Usage.Assignments {
+	for _, a := range answer.Assignments {
 		if a.Kind == "extra" {
 			fmt.Sscan(a.Value, &topUp)
 		}
 	}
-	return answer.Usage.Version, topUp
+	return answer.Version, topUp
 }
 
 // changeInConsole returns "done", "outdated" or the error.
@@ -320,11 +318,8 @@ func TestConsoleFindsRecentRefusals(t *testing.T) {
 	}
 	expect := func(s *testServer, id, want string) {
 		t.Helper()
-		var answer struct {
-			Refusals []struct{ Limit string }
-			Unknown  string
-		}
-		if failure := postAsSupport(t, s, "/refusals", map[string]any{"ID": id}, &answer); failure != "" || !fits(want, fmt.Sprint(answer)) {
+		var answer struct{ Verdict struct{ Lines [][]any } }
+		if failure := postAsSupport(t, s, "/customer", map[string]any{"ID": id}, &answer); failure != "" || !fits(want, fmt.Sprint(answer.Verdict.Lines)) {
 			t.Errorf("%.9s: %v %s, want %s", id, answer, failure, want)
 		}
 	}
@@ -332,11 +327,12 @@ func TestConsoleFindsRecentRefusals(t *testing.T) {
 		addSupportUser(t, s)
 	}
 	for _, s := range nodes {
-		expect(s, "acme", "{[{tokens month}] }")
-		expect(s, "acm", "{[] }")
-		expect(s, hashed, "{[{api minute}] }")
-		expect(s, long, "{[{api minute}] }")
+		expect(s, "acme", "[[The limit “tokens month” refused about 1 call in the last few minutes. "+
+			"It has 1,000 left, and refuses a call that costs more.] [A limit of 0*")
+		expect(s, "acm", "[[Either it has made no calls*")
+		expect(s, hashed, "[[The limit “api minute” refused about 1 call*")
+		expect(s, long, "[[The limit “api minute” refused about 1 call*")
 	}
 	dial(t, nodes[0]).expect("CONFIG SET top-keys-privacy hash", "OK")
-	expect(nodes[0], "acme", "{[] top-keys-privacy masks*")
+	expect(nodes[0], "acme", "*[Recent refusals are not shown, because top-keys-privacy masks*")
 }

@@ -1,11 +1,9 @@
-package usage
+package verdict
 
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/cellserver/cellserver/internal/describe"
 )
@@ -15,80 +13,83 @@ const listed = 3
 
 // What happens to a next call that costs 1.
 const (
-	passes  = "passes"
-	refused = "refused"
-	unknown = "unknown"
+	Passes  = "passes"
+	Refused = "refused"
+	Unknown = "unknown"
 )
 
-// A verdict says whether the next call passes, and why.
-type verdict struct {
+// A Verdict says whether the next call passes, and why.
+type Verdict struct {
 	NextCall string   `json:"next_call"`
 	Title    string   `json:"verdict"`
 	Reasons  []string `json:"reasons"`
 }
 
-func (c *caller) judge(now time.Time) {
+// Judge sets the caller's Verdict. It describes a call that costs 1.
+func (c *Caller) Judge(w Wording) {
 	switch {
 	case len(c.Policies) == 0:
-		c.verdict = verdict{unknown, "This server has no policies", []string{"What is stored for this caller has no effect until it has a policy file again."}}
+		c.Verdict = Verdict{Unknown, "This server has no policies", []string{"What is stored for this " + w.Caller + " has no effect until it has a policy file again."}}
 	case c.Blocked != 0:
-		c.verdict = verdict{refused, "Blocked", []string{"Every call through a policy is refused " + c.endOfBlock(now) + "."}}
+		c.Verdict = Verdict{Refused, "Blocked", []string{"Every call through a policy is refused " + c.endOfBlock(w) + "."}}
 	case c.Exempt != 0:
-		c.verdict = verdict{passes, "Exempt from all limits", []string{"Every call through a policy passes, and none is counted."}}
+		c.Verdict = Verdict{Passes, "Exempt from all limits", []string{"Every call through a policy passes, and none is counted."}}
 	default:
-		c.verdict = c.byLimits(now)
+		c.Verdict = c.byLimits(w)
 	}
 }
 
-func (c *caller) endOfBlock(now time.Time) string {
+// endOfBlock goes by the block that ends last, since the caller is refused for as long as any is left.
+func (c *Caller) endOfBlock(w Wording) string {
 	var millis int64
 	for _, a := range c.Assignments {
 		if a.Kind == "block" && a.EndsInMillis == 0 {
-			return "until someone unblocks this caller"
+			return "until someone unblocks this " + w.Caller
 		} else if a.Kind == "block" {
 			millis = max(millis, a.EndsInMillis)
 		}
 	}
-	return describe.Until(now, millis)
+	return w.Until(millis)
 }
 
-func (c *caller) byLimits(now time.Time) (v verdict) {
-	var refusing []policy
+func (c *Caller) byLimits(w Wording) (v Verdict) {
+	var refusing []Policy
 	var off []string
 	for _, p := range c.Policies {
-		if p.isOff() {
-			off = append(off, strconv.Quote(p.Name))
+		if p.IsOff() {
+			off = append(off, w.quote(p.Name))
 		} else if p.RefusedBy != "" {
 			refusing = append(refusing, p)
 		}
 	}
 	const passing = "The next call through a policy passes"
-	switch caveat, warnings := c.warnings(); {
+	switch caveat, warnings := c.warnings(w); {
 	case len(refusing) == 1:
-		v = verdict{refused, "The next call is refused by the policy " + strconv.Quote(refusing[0].Name), []string{refusing[0].reason(now)}}
+		v = Verdict{Refused, "The next call is refused by the policy " + w.quote(refusing[0].Name), []string{refusing[0].Reason(w)}}
 	case len(refusing) > 1:
 		var reasons []string
 		for _, p := range refusing {
-			reasons = append(reasons, p.Name+": "+p.reason(now))
+			reasons = append(reasons, p.Name+": "+p.Reason(w))
 		}
-		v = verdict{refused, "The next call is refused by " + describe.Plural(int64(len(refusing)), "policy"), shorten(reasons, "policy")}
-	case len(c.byPlan) > 0:
-		v = verdict{unknown, "The next call depends on the plan that it names", c.byPlan}
+		v = Verdict{Refused, "The next call is refused by " + describe.Plural(int64(len(refusing)), "policy"), shorten(reasons, "policy")}
+	case len(c.ByPlan) > 0:
+		v = Verdict{Unknown, "The next call depends on the plan that it names", c.ByPlan}
 	case len(off) == len(c.Policies):
-		v = verdict{refused, "The next call is refused", nil}
+		v = Verdict{Refused, "The next call is refused", nil}
 	case len(warnings) > 0:
-		v = verdict{passes, passing + caveat, shorten(warnings, "limit")}
-	case !c.isKnown():
-		v = verdict{passes, "No policy has anything stored for this ID", []string{
+		v = Verdict{Passes, passing + caveat, shorten(warnings, "limit")}
+		c.HasWarnings = true
+	case !c.IsKnown():
+		v = Verdict{Passes, "No policy has anything stored for this ID", []string{
 			"Either it has made no calls lately, or the name is another: capitals and spaces count, and a key needs its whole name.",
 		}}
 	case len(off) > 0:
-		v = verdict{passes, passing + ", unless that policy is switched off", nil}
+		v = Verdict{Passes, passing + ", unless that policy is switched off", nil}
 	default:
-		v = verdict{passes, passing, []string{}}
+		v = Verdict{Passes, passing, []string{}}
 	}
 	if len(refusing) > 0 {
-		c.Assumptions = append(c.Assumptions, c.byPlan...)
+		c.Assumptions = append(c.Assumptions, c.ByPlan...)
 	}
 	if len(off) > listed {
 		off = []string{describe.Plural(int64(len(off)), "policy")}
@@ -106,15 +107,16 @@ func shorten(reasons []string, noun string) []string {
 	return append(reasons[:listed], "And "+describe.Plural(int64(len(reasons)-listed), "more "+noun)+".")
 }
 
-func (p policy) reason(now time.Time) string {
+// Reason says why the policy refuses the next call, and until when.
+func (p Policy) Reason(w Wording) string {
 	if p.RefusedBy == "ban" {
-		text := "Banned for going over a limit. The ban ends " + describe.When(now, p.BanEndsInMillis) + "."
+		text := "Banned for going over a limit. The ban ends " + w.When(p.BanEndsInMillis) + "."
 		if p.RetryAfterMillis < 0 || p.RetryAfterMillis > p.BanEndsInMillis {
-			text += " The limit is still used up then. " + passAgain(now, p.RetryAfterMillis)
+			text += " The limit is still used up then. " + w.PassAgain(p.RetryAfterMillis)
 		}
 		return text
 	}
-	i := slices.IndexFunc(p.Limits, func(l limit) bool { return l.Name == p.Decisive })
+	i := slices.IndexFunc(p.Limits, func(l Limit) bool { return l.Name == p.Decisive })
 	if i < 0 { // a node of a later version may know more reasons
 		return "The reason is: " + p.RefusedBy + "."
 	}
@@ -125,22 +127,15 @@ func (p policy) reason(now time.Time) string {
 	if l.Extra > 0 {
 		topUp = ", and so is the top-up of " + describe.Number(l.Extra)
 	}
-	return "The limit of " + l.inWords() + " is used up" + topUp + ". " + passAgain(now, p.RetryAfterMillis)
-}
-
-func passAgain(now time.Time, millis int64) string {
-	if millis < 0 {
-		return "Waiting will not help."
-	}
-	return "Calls pass again " + describe.When(now, millis) + "."
+	return "The limit of " + l.inWords() + " is used up" + topUp + ". " + w.PassAgain(p.RetryAfterMillis)
 }
 
 // warnings says why a call that costs more than 1 may be refused. The caveat continues the title.
-func (c *caller) warnings() (caveat string, lines []string) {
-	left := func(l limit) string {
+func (c *Caller) warnings(w Wording) (caveat string, lines []string) {
+	left := func(l Limit) string {
 		return " It has " + describe.Number(l.Remaining) + " left, and refuses a call that costs more."
 	}
-	limits := map[string]limit{}
+	limits := map[string]Limit{}
 	var low []string
 	for _, p := range c.Policies {
 		for _, l := range p.Limits {
@@ -151,8 +146,8 @@ func (c *caller) warnings() (caveat string, lines []string) {
 			}
 		}
 	}
-	for _, k := range c.refusals {
-		who := map[string]string{"block": "A block", "ban": `A ban in "` + k.Limit + `"`, "limit": `The limit "` + k.Limit + `"`}[k.Reason]
+	for _, k := range c.Refusals {
+		who := map[string]string{"block": "A block", "ban": "A ban in " + w.quote(k.Limit), "limit": "The limit " + w.quote(k.Limit)}[k.Reason]
 		line := cmp.Or(who, "A limit") + " refused about " + describe.Plural(*k.Score, "call") + " in the last few minutes."
 		if l := limits[k.Limit]; l.Remaining > 0 && l.LeaseMillis == 0 {
 			line += left(l)
@@ -160,9 +155,9 @@ func (c *caller) warnings() (caveat string, lines []string) {
 		lines, low = append(lines, line), slices.DeleteFunc(low, func(subject string) bool { return subject == k.Limit })
 	}
 	for _, subject := range low {
-		lines = append(lines, `The limit "`+subject+`" is nearly used up.`+left(limits[subject]))
+		lines = append(lines, "The limit "+w.quote(subject)+" is nearly used up."+left(limits[subject]))
 	}
-	if len(c.refusals) > 0 {
+	if len(c.Refusals) > 0 {
 		caveat += ", but recent calls were refused"
 	}
 	return caveat, lines
