@@ -56,12 +56,17 @@ func (s *Server) healthState() health.State {
 	return state
 }
 
-func (s *Server) oldNodeProblems() (found []problem.Problem) {
-	for _, n := range s.member.OldNodes() {
-		found = append(found, problem.Problem{Kind: "old_node", Remedy: topology.OldNodeRemedy, Page: "docs/operate/upgrading.md#skipping-releases",
-			Text: fmt.Sprintf("refuses the node %s, which runs %s.", n.Name, n.Release)})
+// oldNodeProblems returns at most one, since the first upgraded node of a large cluster refuses all others.
+func (s *Server) oldNodeProblems() []problem.Problem {
+	old := s.member.OldNodes()
+	if len(old) == 0 {
+		return nil
 	}
-	return found
+	text := fmt.Sprintf("refuses the node %s, which runs %s", old[0].Name, old[0].Release)
+	if len(old) > 1 {
+		text += ", and " + describe.Plural(int64(len(old)-1), "other old node")
+	}
+	return []problem.Problem{{Kind: "old_node", Text: text + ".", Remedy: topology.OldNodeRemedy, Page: "docs/operate/upgrading.md#skipping-releases"}}
 }
 
 // problemKinds has what cellserver status finds in INFO, which it must be able to do for older releases

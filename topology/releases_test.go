@@ -86,7 +86,7 @@ func TestNodeAmongOtherReleases(t *testing.T) {
 					t.Error("c advises a recovery")
 				}
 				_, toNew := a.dialRaft(t.Context(), idOf("c"))
-				_, toOld := c.Connect(t.Context(), new(addressOf("a")), nil)
+				_, toOld := c.Connect(t.Context(), new(addressOf("a")), func(at *cluster.Node) (net.Conn, error) { return n.dial(portOf("c"), at) })
 				for what, err := range map[string]error{
 					"a dials c": toNew, "c dials a": toOld, "c meets a": c.Meet("ha", 1), "c recovers": c.Recover(func() {}),
 				} {

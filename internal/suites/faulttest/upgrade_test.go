@@ -145,7 +145,9 @@ func testSkippedRelease(t *testing.T, commit, release string) {
 		})
 	}
 	awaitRefusal(upgraded)
-	must(t, upgraded.reports("INFO health", "old_node", "which runs "+release))
+	eventually(t, "the new node to report both others", func() error {
+		return upgraded.reports("INFO health", "old_node", "which runs "+release+", and 1 other old node.")
+	})
 	if _, err := upgraded.try("CLUSTER FAILOVER TAKEOVER"); !strings.Contains(fmt.Sprint(err), refusal) {
 		t.Fatalf("a takeover by the new node gets %v, want %q", err, refusal)
 	}

@@ -48,7 +48,7 @@ func (g group) problemsOf(n *node, lacksMajority bool) (found []*problem) {
 	if lacksMajority || hasKind(found, "behind_replica") {
 		effects = []string{"not_ready"}
 	}
-	if hasKind(found, "masterauth") || hasKind(found, "holds_out") {
+	if hasKind(found, "masterauth") || hasKind(found, "holds_out") || hasKind(found, "old_node") {
 		effects = []string{"not_ready", "cut_off", "link_down"}
 	}
 	return slices.DeleteFunc(found, func(p *problem) bool { return slices.Contains(effects, p.Kind) })
