@@ -49,7 +49,7 @@ var Summaries = map[string]string{
 	"no_leader":       "knows no leader",
 	"not_joined":      "lists a node that has not joined",
 	"not_ready":       "is not ready",
-	"old_node": "refuses a node whose release is too old",
+	"old_node":        "refuses a node whose release is too old",
 	"paused":          "holds calls back under CLIENT PAUSE",
 	"policies_differ": "has another policy file than other nodes",
 	"policy_file":     "cannot load its policy file",

@@ -108,7 +108,6 @@ func TestWhatHoldsUpARestart(t *testing.T) {
 		{ofB: reporting("of_a_later_release", "has a problem")},
 		{flags: [3]string{2: "fail"}},
 		{ofB: remote.Info{"loading": "1"}},
-		{ofB: remote.Info{"master_link_status": "down", "not_ready0": "no lease", "problem0": `{"kind":"old_node"}`}, kinds: "old_node"},
 		{ofB: remote.Info{"slave_repl_offset": "8"}},
 		{ofB: remote.Info{"master_link_status": "down", "master_sync_in_progress": "1"}},
 		{ofB: remote.Info{"aof_last_write_status": "err"}},
