@@ -185,6 +185,8 @@ func (t *table) hasPlansInForce() bool {
 	return at >= 0 && spellsAlike(t.header.cells[at], planInForce)
 }
 
+// isNoteOfFailure recognizes the note that the console's csv.js writes. These words are part of the format of
+// files that users have stored.
 func isNoteOfFailure(cell string) bool { return strings.HasPrefix(cell, "the usage is missing: ") }
 
 // checkEnd refuses a file that may have been cut off after a separator, which would remove an assignment
