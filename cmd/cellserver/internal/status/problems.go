@@ -68,7 +68,7 @@ func unreadable(what string, err error) *problem {
 	case "NOAUTH", "WRONGPASS", "NOPERM":
 		p.Remedy, p.Page = "Check the password, and connect as a user that all nodes have, such as support.", "docs/operate/security.md#permissions"
 	case remote.TooOld:
-		p.Remedy, p.Page = "Upgrade it, and until then use the cellserver of its own release.", "docs/operate/upgrading.md"
+		p.Remedy, p.Page = "Ask it with the cellserver of its own release. A rolling upgrade goes one release at a time.", "docs/operate/upgrading.md"
 	case "MASTERDOWN":
 		p.Remedy, p.Page = "Give --url the ordinary port of a node, which answers without a master.", ""
 	}
