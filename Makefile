@@ -57,7 +57,7 @@ plot:
 
 # The manual's lists of metrics and of cellgate's settings. Two packages write to one page, hence -p 1.
 docs:
-	CELLSERVER_WRITE_DOCS=1 go test -count=1 -p 1 -run '^TestGeneratedDocs$$' ./cmd/cellserver ./server/internal/metrics ./cmd/cellgate/internal/metrics ./cmd/cellgate/internal/settings
+	CELLSERVER_WRITE_DOCS=1 go test -count=1 -p 1 -run '^TestGeneratedDocs$$' ./cmd/cellserver ./internal/server/metrics ./cmd/cellgate/internal/metrics ./cmd/cellgate/internal/settings
 
 clients:
 	compat_test/clients/install

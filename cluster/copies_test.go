@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/revision"
+	"github.com/cellserver/cellserver/internal/replication/revision"
 )
 
 // TestCheckForced: d is to replace its running master a, which also has the replica e.

@@ -3,7 +3,7 @@ package cluster
 import (
 	"slices"
 
-	"github.com/cellserver/cellserver/internal/revision"
+	"github.com/cellserver/cellserver/internal/replication/revision"
 )
 
 // This file decides whether a full resync would destroy changes that only the replica has. Revisions

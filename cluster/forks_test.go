@@ -3,7 +3,7 @@ package cluster
 import (
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/revision"
+	"github.com/cellserver/cellserver/internal/replication/revision"
 )
 
 func TestLossOf(t *testing.T) {

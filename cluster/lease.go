@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/revision"
+	"github.com/cellserver/cellserver/internal/replication/revision"
 )
 
 // This file decides which master may decide, and who takes over from one that is silent. All times are a node's own, by a clock that never

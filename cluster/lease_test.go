@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/revision"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/replication/revision"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // TestTakeover goes through a master's silence second by second: leases last one.

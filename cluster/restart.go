@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/revision"
+	"github.com/cellserver/cellserver/internal/replication/revision"
 )
 
 // This file decides whether a master that has restarted keeps its slots. Until it has a lease, it

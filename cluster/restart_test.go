@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/revision"
+	"github.com/cellserver/cellserver/internal/replication/revision"
 )
 
 // TestRestartScenarios: the master a and its replicas d and e have all restarted, at revision 1:5:100.

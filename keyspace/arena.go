@@ -3,7 +3,7 @@ package keyspace
 import (
 	"unsafe"
 
-	"github.com/cellserver/cellserver/internal/prefetch"
+	"github.com/cellserver/cellserver/internal/sys/prefetch"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math/bits"
 
-	"github.com/cellserver/cellserver/internal/invariants"
+	"github.com/cellserver/cellserver/internal/sys/invariants"
 )
 
 // checkAfter verifies the segment that an operation has changed, if the program was built with invariants.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/slab"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/sys/slab"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 func BenchmarkResidentBytes(b *testing.B) {

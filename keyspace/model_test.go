@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/invariants"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/sys/invariants"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // The hashes of the tests: a good one that is the same on every run, and the ones that a table must survive.

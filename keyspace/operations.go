@@ -1,6 +1,6 @@
 package keyspace
 
-import "github.com/cellserver/cellserver/internal/invariants"
+import "github.com/cellserver/cellserver/internal/sys/invariants"
 
 // Find returns a pointer to key's value, or nil if the table does not have the key. Writing through the pointer
 // updates the entry. It is good until the key is deleted, or anything but Find and Delete changes the table.

@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"unsafe"
 
-	"github.com/cellserver/cellserver/internal/slab"
+	"github.com/cellserver/cellserver/internal/sys/slab"
 )
 
 // A pool hands out blocks of one type and takes them back. It cuts them from slabs, which it fills from the first one on: a

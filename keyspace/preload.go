@@ -3,7 +3,7 @@ package keyspace
 import (
 	"unsafe"
 
-	"github.com/cellserver/cellserver/internal/prefetch"
+	"github.com/cellserver/cellserver/internal/sys/prefetch"
 )
 
 // PreloadKeys is how many keys a Preload takes: enough for misses to overlap, and so few that what is loaded, some 16 KiB,

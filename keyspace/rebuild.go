@@ -1,6 +1,6 @@
 package keyspace
 
-import "github.com/cellserver/cellserver/internal/invariants"
+import "github.com/cellserver/cellserver/internal/sys/invariants"
 
 // gather lists the segment's entries in the table's scratch, good until the next gather.
 func (t *Table) gather(s *segment) []entry { return t.entriesFrom(s, 0) }

@@ -1,6 +1,6 @@
 package keyspace
 
-import "github.com/cellserver/cellserver/internal/slab"
+import "github.com/cellserver/cellserver/internal/sys/slab"
 
 // Reserve makes room for new keys with these hashes, which it reorders. The segments get the shape
 // that inserting the keys one by one would leave, without the rebuilds on the way. So the table then

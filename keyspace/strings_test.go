@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/invariants"
+	"github.com/cellserver/cellserver/internal/sys/invariants"
 )
 
 type stringValue struct {

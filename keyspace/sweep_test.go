@@ -3,7 +3,7 @@ package keyspace
 import (
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // sweepRound sweeps the whole table once, and checks that each step keeps to its bounds.

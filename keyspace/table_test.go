@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/invariants"
-	"github.com/cellserver/cellserver/internal/slab"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/sys/invariants"
+	"github.com/cellserver/cellserver/internal/sys/slab"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 const never = -1 // as now: all values of the tests that use it are later

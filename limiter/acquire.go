@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/internal/rule/limitstate"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 

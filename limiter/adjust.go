@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/internal/rule/limitstate"
 	"github.com/cellserver/cellserver/limiter/internal/account"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/calendar"
-	"github.com/cellserver/cellserver/internal/keyrule"
+	"github.com/cellserver/cellserver/internal/rule/calendar"
+	"github.com/cellserver/cellserver/internal/rule/keyrule"
 )
 
 // A CalendarPeriod is a period that begins at midnight in a time zone, and whose length the

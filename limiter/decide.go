@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/undo"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 )
 
 func TestDecideIsOneCommandOnOneServer(t *testing.T) {

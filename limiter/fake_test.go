@@ -17,11 +17,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/calendar"
-	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/engine"
+	"github.com/cellserver/cellserver/internal/rule/calendar"
 	"github.com/cellserver/cellserver/internal/slot"
+	"github.com/cellserver/cellserver/internal/testutil/respclient"
 	"github.com/cellserver/cellserver/keyspace"
 )
 

@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/caller"
-	"github.com/cellserver/cellserver/internal/keyrule"
+	"github.com/cellserver/cellserver/internal/rule/caller"
+	"github.com/cellserver/cellserver/internal/rule/keyrule"
 )
 
 // Stored keys outlive the program that wrote them, and instances of different versions share them,

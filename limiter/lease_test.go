@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 var leased = Limit{Name: "hot", Count: 8000, Period: 8000 * time.Hour, Lease: true}

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/keyrule"
-	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/internal/rule/keyrule"
+	"github.com/cellserver/cellserver/internal/rule/limitstate"
 	"github.com/cellserver/cellserver/keyspace"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 )
 
 // ParseRule reads a rule in the notation of the server's policy file, and returns a Limit that lacks

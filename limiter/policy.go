@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cellserver/cellserver/engine"
-	"github.com/cellserver/cellserver/internal/caller"
+	"github.com/cellserver/cellserver/internal/engine"
+	"github.com/cellserver/cellserver/internal/rule/caller"
 	"github.com/cellserver/cellserver/limiter/internal/account"
 	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/keyrule"
+	"github.com/cellserver/cellserver/internal/rule/keyrule"
 	"github.com/cellserver/cellserver/limiter/internal/account"
 	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/store"

@@ -3,7 +3,7 @@ package limiter
 import (
 	"time"
 
-	"github.com/cellserver/cellserver/internal/keyrule"
+	"github.com/cellserver/cellserver/internal/rule/keyrule"
 	"github.com/cellserver/cellserver/limiter/internal/lastanswer"
 	"github.com/cellserver/cellserver/limiter/internal/local"
 )

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 func forEachAlgorithm(t *testing.T, test func(t *testing.T, f *fakeStore, lim Limit)) {

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/keyrule"
+	"github.com/cellserver/cellserver/internal/rule/keyrule"
 )
 
 type rule = keyrule.Rule

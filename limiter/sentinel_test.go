@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testutil/respclient"
 )
 
 // A scriptedNetwork has servers that answer by a function. Other addresses refuse connections.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/keyrule"
+	"github.com/cellserver/cellserver/internal/rule/keyrule"
 )
 
 // The Python and Node packages pass the same cases, so services in all three languages share limits.

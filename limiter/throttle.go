@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/keyrule"
+	"github.com/cellserver/cellserver/internal/rule/keyrule"
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/limiter/internal/account"
 	"github.com/cellserver/cellserver/limiter/internal/outbox"

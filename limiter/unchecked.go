@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/internal/rule/limitstate"
 	"github.com/cellserver/cellserver/limiter/internal/account"
 )
 

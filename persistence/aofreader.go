@@ -7,7 +7,7 @@ import (
 	"io"
 	"math"
 
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 	"github.com/cellserver/cellserver/resp"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // realShop is a server on the operating system's files, with a log in every part of which there is something.

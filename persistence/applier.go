@@ -1,6 +1,6 @@
 package persistence
 
-import "github.com/cellserver/cellserver/internal/scriptlog"
+import "github.com/cellserver/cellserver/internal/script/scriptlog"
 
 // An Applier executes the commands with which a log, or the stream of a master, describes changes. It passes the changes to a
 // [Sink] and reports the outcome of each command. It does not know where the commands come from: its callers split bytes into

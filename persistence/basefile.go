@@ -3,8 +3,8 @@ package persistence
 import (
 	"cmp"
 
-	"github.com/cellserver/cellserver/internal/longlock"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/sys/longlock"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 )
 
 // A baseFile is the temporary file of a rewrite. A rewrite can outlive its log, and the next log in

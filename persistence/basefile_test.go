@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/eviction"
-	"github.com/cellserver/cellserver/internal/vfs"
-	"github.com/cellserver/cellserver/internal/vfs/vfstest"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
+	"github.com/cellserver/cellserver/internal/sys/vfs/vfstest"
 )
 
 // turnOffAndOn does what CONFIG SET appendonly no and yes do.

@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/vfs"
-	"github.com/cellserver/cellserver/internal/vfs/vfstest"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
+	"github.com/cellserver/cellserver/internal/sys/vfs/vfstest"
 )
 
 // checkOptions are those of a start.

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/eviction"
-	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/internal/vfs/vfstest"
+	"github.com/cellserver/cellserver/internal/sys/vfs/vfstest"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 const gone = int64(-1)

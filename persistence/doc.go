@@ -60,5 +60,5 @@
 // [Log.Commit]. Files that another program removes or changes are abandoned in the same way, as soon as the log notices.
 // [Log.Persist] tells under every policy whether a start would find the changes so far.
 //
-// internal/vfs/vfstest has the simulated disk on which this is tested.
+// internal/sys/vfs/vfstest has the simulated disk on which this is tested.
 package persistence

@@ -10,7 +10,7 @@ import (
 	"testing/iotest"
 
 	"github.com/cellserver/cellserver/internal/eviction"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 	"github.com/cellserver/cellserver/resp"
 )
 

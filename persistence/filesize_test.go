@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/vfs/vfstest"
+	"github.com/cellserver/cellserver/internal/sys/vfs/vfstest"
 )
 
 // limitWrites makes writes to the files whose names contain a text fail as at a limit on file size.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/cellserver/cellserver/internal/revision"
-	"github.com/cellserver/cellserver/internal/scriptlog"
+	"github.com/cellserver/cellserver/internal/replication/revision"
+	"github.com/cellserver/cellserver/internal/script/scriptlog"
 )
 
 // Found counts what a load found.

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 )
 
 // LoadSnapshot loads an RDB file. If there is none, the error is fs.ErrNotExist.

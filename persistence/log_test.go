@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/eviction"
-	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/internal/vfs/vfstest"
+	"github.com/cellserver/cellserver/internal/sys/vfs/vfstest"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 func TestBatchKeepsTheLastEffect(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/cellserver/cellserver/internal/revision"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/replication/revision"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/cellserver/cellserver/internal/invariants"
-	"github.com/cellserver/cellserver/internal/longlock"
+	"github.com/cellserver/cellserver/internal/sys/invariants"
+	"github.com/cellserver/cellserver/internal/sys/longlock"
 )
 
 // logLocks are the four locks of a Log. The build tag invariants asserts their rules:

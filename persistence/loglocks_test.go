@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/invariants"
-	"github.com/cellserver/cellserver/internal/vfs/vfstest"
+	"github.com/cellserver/cellserver/internal/sys/invariants"
+	"github.com/cellserver/cellserver/internal/sys/vfs/vfstest"
 )
 
 func TestLocksAreAsserted(t *testing.T) {

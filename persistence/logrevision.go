@@ -3,7 +3,7 @@ package persistence
 import (
 	"bytes"
 
-	"github.com/cellserver/cellserver/internal/revision"
+	"github.com/cellserver/cellserver/internal/replication/revision"
 	"github.com/cellserver/cellserver/resp"
 )
 

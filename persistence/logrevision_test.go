@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/revision"
-	"github.com/cellserver/cellserver/internal/vfs/vfstest"
+	"github.com/cellserver/cellserver/internal/replication/revision"
+	"github.com/cellserver/cellserver/internal/sys/vfs/vfstest"
 )
 
 // After a power cut, the files have exactly the changes of their revision, and no less than SavedRevision.

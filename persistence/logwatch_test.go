@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/vfs"
-	"github.com/cellserver/cellserver/internal/vfs/vfstest"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
+	"github.com/cellserver/cellserver/internal/sys/vfs/vfstest"
 )
 
 // accidents are what other programs do to the files of a log, in its folder. The next write notices those marked brief, and

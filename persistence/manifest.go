@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/bounded"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/sys/bounded"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 	"github.com/cellserver/cellserver/resp"
 )
 

@@ -3,7 +3,7 @@ package persistence
 import (
 	"slices"
 
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 )
 
 // A preparedIncrement is a new increment together with a manifest that lists it. Both are synced, so

@@ -3,7 +3,7 @@ package persistence
 import (
 	"fmt"
 
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 )
 
 // An Origin names the start without data from which a server's keys descend. It stays with the keys in

@@ -7,8 +7,8 @@ import (
 	"strconv"
 
 	"github.com/cellserver/cellserver/internal/eviction"
-	"github.com/cellserver/cellserver/internal/revision"
-	"github.com/cellserver/cellserver/internal/scriptlog"
+	"github.com/cellserver/cellserver/internal/replication/revision"
+	"github.com/cellserver/cellserver/internal/script/scriptlog"
 	"github.com/cellserver/cellserver/resp"
 )
 

@@ -5,7 +5,7 @@ import (
 	"io"
 	"strconv"
 
-	"github.com/cellserver/cellserver/internal/revision"
+	"github.com/cellserver/cellserver/internal/replication/revision"
 )
 
 const (

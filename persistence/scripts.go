@@ -3,7 +3,7 @@ package persistence
 import (
 	"strconv"
 
-	"github.com/cellserver/cellserver/internal/scriptlog"
+	"github.com/cellserver/cellserver/internal/script/scriptlog"
 	"github.com/cellserver/cellserver/resp"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/scriptlog"
+	"github.com/cellserver/cellserver/internal/script/scriptlog"
 )
 
 // However many scripts an old Redis has collected, the reader holds little more than a server can store.

@@ -1,6 +1,6 @@
 package persistence
 
-import "github.com/cellserver/cellserver/internal/vfs"
+import "github.com/cellserver/cellserver/internal/sys/vfs"
 
 // Snapshot is an RDB file being written. Until Finish puts it in place, its name refers to the old file, which stays intact.
 // Only one goroutine may use it.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/eviction"
-	"github.com/cellserver/cellserver/internal/vfs/vfstest"
+	"github.com/cellserver/cellserver/internal/sys/vfs/vfstest"
 )
 
 // saveSnapshot writes a snapshot of one entry.

@@ -8,7 +8,7 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 )
 
 // This file finds out how recent a snapshot or an AOF is, without loading it. It goes by their

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"math"
 
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 )
 
 // This file dates the calls that a Redis has logged without aof-timestamp-enabled. Each counts as of the latest

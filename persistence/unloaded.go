@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 )
 
 // unloadedSuffix marks files that a server has not loaded, and would otherwise have overwritten.

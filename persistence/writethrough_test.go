@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/eviction"
-	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/internal/vfs"
-	"github.com/cellserver/cellserver/internal/vfs/vfstest"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
+	"github.com/cellserver/cellserver/internal/sys/vfs/vfstest"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 func openWriteThrough(t *testing.T, disk vfs.FS, policy Policy) *shop {

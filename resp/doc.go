@@ -64,5 +64,5 @@
 //
 // Where the server or a subcommand talks to another server without a client library, it sends with
 // [AppendCommand] and reads with [ReadReply]. [ParseInfo] reads the text of INFO, and [Quote] is the reverse of
-// [SplitArgs]. The tests use none of these, but internal/respclient, so that a mistake cannot cancel itself out.
+// [SplitArgs]. The tests use none of these, but internal/testutil/respclient, so that a mistake cannot cancel itself out.
 package resp

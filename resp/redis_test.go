@@ -11,7 +11,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testutil/realredis"
 )
 
 // These tests compare with a real Redis (7.0.15 is known to agree). Without one

@@ -12,7 +12,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testutil/respclient"
 )
 
 func TestWriter(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/bench/internal/loadgen"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // onClientCores runs calls on a thread that is pinned to the clients' cores.

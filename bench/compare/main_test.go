@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/bench/internal/loadgen"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // TestMain lets the test binary stand in for the tool when that starts its callers.

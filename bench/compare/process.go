@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // A process is a running server, service or client.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/realredis"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/realredis"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // requireTools ends a test that needs Redis's programs where they are missing.

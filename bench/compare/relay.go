@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/bench/internal/loadgen"
-	"github.com/cellserver/cellserver/internal/respclient"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/respclient"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/bench/internal/loadgen"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // A shardLoad is a kind of call in mode shards.

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/bench/internal/loadgen"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // A route is the way that calls take.

@@ -13,10 +13,10 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/bench/internal/loadgen"
-	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/internal/respclient"
-	"github.com/cellserver/cellserver/internal/testenv"
-	"github.com/cellserver/cellserver/server"
+	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/server"
+	"github.com/cellserver/cellserver/internal/testutil/respclient"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // Every form and distribution passes its checks on a real server, in both loops.

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/keyspace"
 )
 

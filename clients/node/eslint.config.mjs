@@ -8,7 +8,7 @@ export default defineConfig(
   { ignores: ['**/dist/'] },
   js.configs.recommended,
   { files: ['**/*.{cjs,mjs}'], languageOptions: { globals: globals.node } },
-  { files: ['server/**/*.js'], languageOptions: { globals: globals.browser } },
+  { files: ['internal/server/**/*.js'], languageOptions: { globals: globals.browser } },
   {
     files: ['**/*.ts'],
     extends: [typescript.configs.recommendedTypeChecked],

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/logqueue"
+	"github.com/cellserver/cellserver/internal/sys/logqueue"
 )
 
 // flushTimeout is how long the exit waits for a reader of standard error that has stalled.

@@ -24,8 +24,8 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/service"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/settings"
-	"github.com/cellserver/cellserver/internal/cmdline"
-	"github.com/cellserver/cellserver/internal/urlsecret"
+	"github.com/cellserver/cellserver/internal/sys/cmdline"
+	"github.com/cellserver/cellserver/internal/sys/urlsecret"
 	"github.com/cellserver/cellserver/internal/version"
 )
 

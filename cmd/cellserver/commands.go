@@ -16,7 +16,7 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/sync"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/top"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/usage"
-	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/config"
 )
 
 // commands has what the program does instead of serving, in the order of the help.

@@ -9,7 +9,7 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/help"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
-	"github.com/cellserver/cellserver/internal/gendoc"
+	"github.com/cellserver/cellserver/internal/testutil/gendoc"
 )
 
 func TestGeneratedDocs(t *testing.T) {

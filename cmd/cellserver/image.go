@@ -6,9 +6,9 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/container"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/rediscli"
-	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/internal/vfs"
-	"github.com/cellserver/cellserver/server"
+	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/server"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 )
 
 // runInImage acts as the program of that name. The Dockerfile links the names of Redis's and Valkey's

@@ -19,10 +19,10 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/container"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/rediscli"
-	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/internal/cmdline"
-	"github.com/cellserver/cellserver/internal/urlsecret"
-	"github.com/cellserver/cellserver/server"
+	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/server"
+	"github.com/cellserver/cellserver/internal/sys/cmdline"
+	"github.com/cellserver/cellserver/internal/sys/urlsecret"
 )
 
 func main() {

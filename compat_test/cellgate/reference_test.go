@@ -27,8 +27,8 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/realredis"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/realredis"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // runtimeWith returns the variables that name a new folder with one rule file.

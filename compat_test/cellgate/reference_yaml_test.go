@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testutil/realredis"
 )
 
 // oddRuleFiles returns files at the edges of the YAML that envoyproxy/ratelimit reads, by name.

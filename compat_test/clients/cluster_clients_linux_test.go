@@ -11,7 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/slot"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // clusterPrograms are the programs in compat_test/clients that use a cluster: the language's folder, and what takes the place of its main

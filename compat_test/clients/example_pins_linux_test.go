@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testutil/realredis"
 )
 
 // installedFor returns the folder that ./install has filled with the versions in the file pins. The test

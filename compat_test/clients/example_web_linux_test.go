@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/realredis"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/realredis"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // This file runs the examples for Ruby, PHP and .NET. README.md says how to choose their versions.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // An example is a page in docs/start whose code is a web application. All examples follow the same

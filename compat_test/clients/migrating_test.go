@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 const nanosPerSecond = 1_000_000_000

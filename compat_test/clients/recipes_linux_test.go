@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // TestFirstCallRecipe runs the first example of docs/start/redis-clients.md.

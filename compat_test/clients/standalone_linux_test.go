@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // TestStandalonePort takes stock clients, our libraries and cellgate through the changes of a cluster,

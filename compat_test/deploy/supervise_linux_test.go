@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // TestSystemd: systemd learns when the server serves, when it has reloaded its files, and when it ends, which is not before it can: where the

@@ -13,8 +13,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/respclient"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/respclient"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // startServerInPod starts the single pod of the chart with its pod's memory. If CELLSERVER_CGROUP

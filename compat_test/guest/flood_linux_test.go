@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testutil/respclient"
 )
 
 // floodAndRestartEach has a flood of logs take the place of an earlier one's buckets, which are in another

@@ -8,7 +8,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 func isInGuest() bool { return os.Getenv("CELLSERVER_IN_GUEST") != "" }

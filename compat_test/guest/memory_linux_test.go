@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testutil/respclient"
 )
 
 func TestNeverKilled(t *testing.T) {

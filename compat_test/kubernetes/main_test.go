@@ -10,7 +10,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) { testenv.Main(m) }

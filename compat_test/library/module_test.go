@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/realredis"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/realredis"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 	"github.com/cellserver/cellserver/limiter"
 )
 
@@ -36,9 +36,9 @@ func TestLimiterDependencies(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	for pkg, unwanted := range map[string][]string{
-		"./cmd/cellserver": {"gobreaker", "grpc", modulePath + "/limiter"},
-		"./server":         {"rueidis"},
-		"./limiter":        {modulePath + "/server", "grpc", "prometheus", "go-redis"},
+		"./cmd/cellserver":  {"gobreaker", "grpc", modulePath + "/limiter"},
+		"./internal/server": {"rueidis"},
+		"./limiter":         {modulePath + "/internal/server", "grpc", "prometheus", "go-redis"},
 	} {
 		for dependency := range strings.FieldsSeq(outputOf(t, "../..", nil, "go", "list", "-deps", pkg)) {
 			if slices.ContainsFunc(unwanted, func(name string) bool { return strings.Contains(dependency, name) }) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // A faultyNetwork is a proxy with the states that clients/testdata/reservations.json describes.

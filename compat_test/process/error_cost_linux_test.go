@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/oldrelease"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/oldrelease"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // releaseWithoutErrorHistory is 0.8.0, which kept no errors of the last minute.

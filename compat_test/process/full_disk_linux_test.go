@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // fullDiskBytes is the size to which the server's files are limited until the limit is lifted. To the server, that looks like a

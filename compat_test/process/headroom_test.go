@@ -15,7 +15,7 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/plansync"
+	"github.com/cellserver/cellserver/internal/policy/plansync"
 	"github.com/cellserver/cellserver/internal/restore"
 )
 

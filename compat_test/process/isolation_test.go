@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/oldrelease"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/oldrelease"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // This file is the table of victims against floods. crowd_test.go has what runs it.

@@ -12,8 +12,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/realredis"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/realredis"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // TestFilesOfPeer lets the redis-server on PATH, of any version or Valkey, write its configuration

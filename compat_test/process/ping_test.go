@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // TestPing: cellserver ping ends with 0 only if the server that the same arguments start serves, over each of its ways in.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/respclient"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/respclient"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // The memory that a script may use, as promised in docs/operate/memory.md.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/realredis"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/realredis"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // TestShadowTrialOfTheManual follows the steps of the page on choosing a limit. The shadow limit must report a

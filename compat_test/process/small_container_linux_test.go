@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // A server that GOMEMLIMIT tells containerHeap takes itself to be in a container of containerBytes, so the test needs no right to make

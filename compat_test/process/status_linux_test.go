@@ -18,8 +18,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/problem"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/server/problem"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // A fault is a list of commands, each after the nodes that get it. "app" changes the application.

@@ -13,8 +13,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
-	"github.com/cellserver/cellserver/internal/describe"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/policy/describe"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 var questionSeed = flag.Uint64("question-seed", 1, "seed of the tests that compare status and usage with real calls")

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/slot"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // TestLimitsHoldWhileSlotsMove: CLUSTER MIGRATESLOTS moves slots back and forth while clients use up the limits of their keys. Each key admits as

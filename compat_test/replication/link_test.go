@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // A link is the network between a server and those who reach it by the link's port. It can be slow, and it can be cut: then what is

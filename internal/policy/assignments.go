@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/limitstate"
-	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/rule/limitstate"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 )
 
 // What an assignment is about. An identity has at most one lasting and one temporary assignment with

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/limitstate"
-	"github.com/cellserver/cellserver/internal/notation"
-	"github.com/cellserver/cellserver/internal/policykey"
+	"github.com/cellserver/cellserver/internal/policy/policykey"
+	"github.com/cellserver/cellserver/internal/rule/limitstate"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 )
 
 // storedLife has every subject as it is stored, and must stay readable.

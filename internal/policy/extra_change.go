@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/internal/rule/limitstate"
 )
 
 // An Account works out what a change of one identity's assignments does to its top-ups and refunds. Its

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/calendar"
-	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/internal/rule/calendar"
+	"github.com/cellserver/cellserver/internal/rule/limitstate"
 )
 
 // IsSuspended reports whether an assignment is an extra whose limit has another period than its own.

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/notation"
-	"github.com/cellserver/cellserver/internal/textfile"
+	"github.com/cellserver/cellserver/internal/rule/notation"
+	"github.com/cellserver/cellserver/internal/sys/textfile"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"sync"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/calendar"
-	"github.com/cellserver/cellserver/internal/notation"
-	"github.com/cellserver/cellserver/internal/policykey"
+	"github.com/cellserver/cellserver/internal/policy/policykey"
+	"github.com/cellserver/cellserver/internal/rule/calendar"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 	"github.com/cellserver/cellserver/internal/slot"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/policykey"
+	"github.com/cellserver/cellserver/internal/policy/policykey"
 	"github.com/cellserver/cellserver/internal/slot"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 )
 
 // A Limit is one line of the file, or what assignments make of one. What a decision reads comes first.

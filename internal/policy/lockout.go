@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 )
 
 // This file has the part of Costs about edits that lock callers out. The manual states these rules.

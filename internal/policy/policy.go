@@ -3,7 +3,7 @@ package policy
 import (
 	"unsafe"
 
-	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 )
 
 // A Set is the content of a policy file. It never changes, and neither does anything in it. The zero

@@ -3,7 +3,7 @@ package policy
 import (
 	"unsafe"
 
-	"github.com/cellserver/cellserver/internal/prefetch"
+	"github.com/cellserver/cellserver/internal/sys/prefetch"
 )
 
 // Prefetch begins to load what a decision by the policy's own limits will read. Among many policies,

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"fmt"
 
-	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/internal/rule/limitstate"
 )
 
 // NoteNewCounts completes a change of the plan, the billing day or an override. For each limit that

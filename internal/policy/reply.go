@@ -1,7 +1,7 @@
 package policy
 
 import (
-	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 	"github.com/cellserver/cellserver/resp"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 )
 
 // A Choice is the limits that apply to one identity in one policy.

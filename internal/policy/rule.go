@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/notation"
-	"github.com/cellserver/cellserver/internal/policykey"
+	"github.com/cellserver/cellserver/internal/policy/policykey"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 )
 
 // This file has the limits that no policy file gives: a rule in a call, and what a ticket remembers.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/cellserver/cellserver/internal/policykey"
+	"github.com/cellserver/cellserver/internal/policy/policykey"
 	"github.com/cellserver/cellserver/internal/slot"
 )
 

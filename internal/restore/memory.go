@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io/fs"
 
-	"github.com/cellserver/cellserver/internal/cgroup"
+	"github.com/cellserver/cellserver/internal/sys/cgroup"
 )
 
 // workBytes is what a restore takes for its connections, a batch and their garbage.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/persistence"
 )
 

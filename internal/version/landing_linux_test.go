@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/realredis"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/realredis"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // smallRepository has three packages, one of them inside another. commit takes its hour of the day.

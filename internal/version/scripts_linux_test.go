@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/realredis"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/realredis"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // copyOfRepository commits the files that name the version, with an empty table of releases. Stand-ins

@@ -63,13 +63,13 @@ func TestReleasesAreGuarded(t *testing.T) {
 		t.Errorf("CONTRIBUTING.md has the releases %v, and the changelog %v", table, all)
 	}
 	for _, r := range all {
-		if _, err := os.Stat("../suites/upgrade/testdata/" + r.commit); err != nil {
+		if _, err := os.Stat("../../compat_test/upgrade/testdata/" + r.commit); err != nil {
 			t.Errorf("release %s has no fixtures: %v", r.number, err)
 		}
 	}
 	for path, want := range map[string]string{
-		"internal/oldrelease/oldrelease.go": fmt.Sprintf("Last = %q", all[0].commit),
-		"internal/version/doc.go":           fmt.Sprintf("Previous = %q", all[0].number),
+		"internal/testutil/oldrelease/oldrelease.go": fmt.Sprintf("Last = %q", all[0].commit),
+		"internal/version/doc.go":                    fmt.Sprintf("Previous = %q", all[0].number),
 	} {
 		if !strings.Contains(read(t, path), want) {
 			t.Errorf("%s lacks %q", path, want)

@@ -17,7 +17,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 	"github.com/cellserver/cellserver/limiter"
 	"github.com/cellserver/cellserver/limiter/grpclimit"
 	"github.com/cellserver/cellserver/limiter/internal/shadow"

@@ -14,11 +14,11 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/server"
 	"github.com/cellserver/cellserver/limiter"
 	"github.com/cellserver/cellserver/limiter/internal/testwatch"
 	"github.com/cellserver/cellserver/resp"
-	"github.com/cellserver/cellserver/server"
 )
 
 const (

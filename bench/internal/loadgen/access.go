@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testutil/respclient"
 )
 
 // Access says how to connect to a server. The zero value is plain TCP and the default user.

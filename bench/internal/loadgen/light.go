@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testutil/respclient"
 )
 
 // A Light load leaves the cores to the server. It sends prepared pipelines, sleeps while it waits, and checks

@@ -1,4 +1,4 @@
-// Clients' addresses and their keys, as the Go package internal/caller has them.
+// Clients' addresses and their keys, as the Go package internal/rule/caller has them.
 import { isIPv4, isIPv6, type Server, type Socket } from 'node:net'
 import { check } from './check.js'
 

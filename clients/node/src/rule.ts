@@ -1,4 +1,4 @@
-// The notation of rules, as the Go package internal/notation reads it.
+// The notation of rules, as the Go package internal/rule/notation reads it.
 import { Calendar, DAY_MS } from './calendar.js'
 import { hintFor, readMilliseconds, readTokens, warningFor } from './spelling.js'
 

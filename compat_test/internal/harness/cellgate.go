@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // LongStoreTimeout is the flag that keeps a slow machine from being taken for a failed store.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testutil/respclient"
 )
 
 // PingUntil sends PING after PING, at least one, and returns how long they took, sorted.

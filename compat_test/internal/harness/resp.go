@@ -3,7 +3,7 @@ package harness
 import (
 	"bufio"
 
-	"github.com/cellserver/cellserver/internal/respclient"
+	"github.com/cellserver/cellserver/internal/testutil/respclient"
 )
 
 // A Reply is a parsed RESP value.

@@ -25,25 +25,24 @@ type house struct {
 var cellserver = house{
 	module: "github.com/cellserver/cellserver",
 	pure: folders{
-		"gcra", "resp", "expiry", "keyspace", "cluster", "engine", "command", "observe", "internal/keyindex", "internal/limitstate",
-		"internal/keyrule", "internal/lifecycle", "internal/revision", "internal/scriptlog", "internal/staging",
+		"gcra", "resp", "expiry", "keyspace", "cluster", "internal/engine", "internal/command", "internal/rule/limitstate",
+		"internal/rule/keyrule", "internal/replication/revision", "internal/script/scriptlog", "internal/shard/staging",
+		"internal/server/lifecycle", "internal/server/observe",
 	},
 	clockless: folders{
-		"persistence", "acl", "config", "replication", "script", "internal/eviction", "internal/calendar", "internal/notation", "internal/vfs",
+		"persistence", "internal/acl", "internal/config", "internal/eviction", "internal/replication", "internal/rule",
+		"internal/script", "internal/sys",
 	},
-	server:  folders{"server"},
-	callers: folders{"limiter", "cmd/cellgate"},
-	testSupport: folders{
-		"bench", "compat_test", "internal/tools", "internal/suites", "server/internal/fakenet",
-		"internal/chromium", "internal/gendoc", "internal/oldrelease", "internal/realredis", "internal/respclient", "internal/testenv",
-	},
+	server:      folders{"internal/server"},
+	callers:     folders{"limiter", "cmd/cellgate"},
+	testSupport: folders{"bench", "compat_test", "internal/testutil", "internal/tools"},
 	large: map[string]string{
 		"gcra/testdata/*.gz": "the calls recorded from redis-cell, 21,392 of them",
 		"docs/console.png":   "the picture in docs/operate/console.md, by make screenshot",
 
-		"internal/suites/upgrade/testdata/*/*/dump.rdb":        "snapshots written by releases",
-		"internal/suites/upgrade/testdata/*/*/appendonlydir/*": "append-only files written by releases",
-		"internal/suites/upgrade/testdata/*/*/*.raft/log.db":   "raft logs written by releases",
+		"compat_test/upgrade/testdata/*/*/dump.rdb":        "snapshots written by releases",
+		"compat_test/upgrade/testdata/*/*/appendonlydir/*": "append-only files written by releases",
+		"compat_test/upgrade/testdata/*/*/*.raft/log.db":   "raft logs written by releases",
 	},
 }
 

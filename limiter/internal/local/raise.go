@@ -1,9 +1,9 @@
 package local
 
 import (
-	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/limitstate"
+	"github.com/cellserver/cellserver/internal/engine"
+	"github.com/cellserver/cellserver/internal/rule/limitstate"
 )
 
 // A Usage is how a limit stood in the store. A window's must be of the present window.

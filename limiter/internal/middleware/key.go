@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/caller"
+	"github.com/cellserver/cellserver/internal/rule/caller"
 )
 
 // FieldKey returns the key of a caller that is identified by a header or metadata field. The name

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/keyrule"
+	"github.com/cellserver/cellserver/internal/rule/keyrule"
 )
 
 var hourSliding = keyrule.Rule{Window: true, Kind: gcra.Sliding, Burst: 1000, Count: 1000, PeriodMs: time.Hour.Milliseconds()}

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/undo"
 	"github.com/cellserver/cellserver/limiter"
 )

@@ -12,7 +12,7 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/metrics"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
-	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/limiter"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/metrics"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
-	"github.com/cellserver/cellserver/engine"
-	"github.com/cellserver/cellserver/internal/caller"
+	"github.com/cellserver/cellserver/internal/engine"
+	"github.com/cellserver/cellserver/internal/rule/caller"
 	"github.com/cellserver/cellserver/internal/unknownpolicy"
 	"github.com/cellserver/cellserver/limiter"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/settings"
-	"github.com/cellserver/cellserver/internal/gendoc"
+	"github.com/cellserver/cellserver/internal/testutil/gendoc"
 )
 
 func TestGeneratedDocs(t *testing.T) {

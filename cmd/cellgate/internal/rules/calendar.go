@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/calendar"
+	"github.com/cellserver/cellserver/internal/rule/calendar"
 	"github.com/cellserver/cellserver/limiter"
 )
 

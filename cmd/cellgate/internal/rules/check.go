@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/cellserver/cellserver/internal/caller"
+	"github.com/cellserver/cellserver/internal/rule/caller"
 )
 
 // A CheckSection makes descriptors from HTTP requests.

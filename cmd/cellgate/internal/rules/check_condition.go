@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/caller"
-	"github.com/cellserver/cellserver/internal/httproute"
+	"github.com/cellserver/cellserver/internal/rule/caller"
+	"github.com/cellserver/cellserver/internal/rule/httproute"
 )
 
 // A condition holds if each part that it has holds, and a part holds if one of its elements does.

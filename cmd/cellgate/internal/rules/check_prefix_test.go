@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/httproute"
+	"github.com/cellserver/cellserver/internal/rule/httproute"
 )
 
 // cellserver replay selects requests with httproute.Prefix.

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/caller"
-	"github.com/cellserver/cellserver/internal/httproute"
+	"github.com/cellserver/cellserver/internal/rule/caller"
+	"github.com/cellserver/cellserver/internal/rule/httproute"
 )
 
 // A part of a request is what a condition looks at, or an entry takes its value from.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/httproute"
+	"github.com/cellserver/cellserver/internal/rule/httproute"
 )
 
 // otherValues returns the values that an entry has at a level of the rules besides its own, because

@@ -14,7 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/cellserver/cellserver/internal/textfile"
+	"github.com/cellserver/cellserver/internal/sys/textfile"
 )
 
 // MaxFileBytes is the size of the largest rule file: room for some 60,000 rules.

@@ -8,8 +8,8 @@ import (
 	"time"
 	"unique"
 
-	"github.com/cellserver/cellserver/internal/keyrule"
-	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/rule/keyrule"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 	"github.com/cellserver/cellserver/limiter"
 )
 

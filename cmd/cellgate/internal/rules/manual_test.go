@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/keyrule"
 	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/internal/rule/keyrule"
 	"github.com/cellserver/cellserver/limiter"
 )
 

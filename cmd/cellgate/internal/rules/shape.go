@@ -11,9 +11,9 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/cellserver/cellserver/internal/calendar"
-	"github.com/cellserver/cellserver/internal/limitstate"
-	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/rule/calendar"
+	"github.com/cellserver/cellserver/internal/rule/limitstate"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 	"github.com/cellserver/cellserver/limiter"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 	"github.com/cellserver/cellserver/limiter"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/cellserver/cellserver/internal/textfile"
+	"github.com/cellserver/cellserver/internal/sys/textfile"
 )
 
 // maxFaults is how many faults of a file are reported.

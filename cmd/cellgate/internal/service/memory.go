@@ -7,7 +7,7 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/inflight"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
-	"github.com/cellserver/cellserver/internal/cgroup"
+	"github.com/cellserver/cellserver/internal/sys/cgroup"
 )
 
 const (

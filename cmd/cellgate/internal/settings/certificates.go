@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/cellserver/cellserver/internal/bounded"
+	"github.com/cellserver/cellserver/internal/sys/bounded"
 )
 
 // A rotating is a value made from files that may be replaced while cellgate runs. They are read for

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/caller"
+	"github.com/cellserver/cellserver/internal/rule/caller"
 )
 
 // ErrNoRules is Load's error when nothing says where the rules are.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/gendoc"
+	"github.com/cellserver/cellserver/internal/testutil/gendoc"
 )
 
 // The classes of variables.

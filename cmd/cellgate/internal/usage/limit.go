@@ -7,8 +7,8 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/calendar"
-	"github.com/cellserver/cellserver/internal/keyrule"
+	"github.com/cellserver/cellserver/internal/rule/calendar"
+	"github.com/cellserver/cellserver/internal/rule/keyrule"
 	"github.com/cellserver/cellserver/limiter"
 )
 

@@ -11,11 +11,11 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/settings"
-	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/internal/respclient"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/server"
+	"github.com/cellserver/cellserver/internal/testutil/respclient"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 	"github.com/cellserver/cellserver/limiter"
-	"github.com/cellserver/cellserver/server"
 )
 
 // TestEveryAlgorithm fails for a new algorithm of the library until a rule file can name it, it has

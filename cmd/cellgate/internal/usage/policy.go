@@ -4,7 +4,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/caller"
+	"github.com/cellserver/cellserver/internal/rule/caller"
 	"github.com/cellserver/cellserver/limiter"
 )
 

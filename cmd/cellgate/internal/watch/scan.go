@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
-	"github.com/cellserver/cellserver/internal/textfile"
+	"github.com/cellserver/cellserver/internal/sys/textfile"
 )
 
 // maxEntries bounds the files and directories of one scan, in case a path is / by mistake.

@@ -25,7 +25,7 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/settings"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 func TestAcceptsAndRejects(t *testing.T) {

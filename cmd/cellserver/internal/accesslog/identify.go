@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/cellserver/cellserver/internal/caller"
+	"github.com/cellserver/cellserver/internal/rule/caller"
 )
 
 // The names of callers that stand for many.

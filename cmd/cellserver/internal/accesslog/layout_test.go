@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/caller"
+	"github.com/cellserver/cellserver/internal/rule/caller"
 )
 
 func trusting(list string) *caller.Addresses { return new(networks(list)) }

@@ -9,7 +9,7 @@ import (
 	"io"
 	"regexp"
 
-	"github.com/cellserver/cellserver/internal/textfile"
+	"github.com/cellserver/cellserver/internal/sys/textfile"
 )
 
 // MaxLineBytes is the longest line that is read, without its LF. Web servers allow 8 KiB for a header.

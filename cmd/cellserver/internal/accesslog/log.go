@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/caller"
-	"github.com/cellserver/cellserver/internal/describe"
-	"github.com/cellserver/cellserver/internal/httproute"
+	"github.com/cellserver/cellserver/internal/policy/describe"
+	"github.com/cellserver/cellserver/internal/rule/caller"
+	"github.com/cellserver/cellserver/internal/rule/httproute"
 )
 
 const (

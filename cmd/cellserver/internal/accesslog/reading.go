@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/describe"
+	"github.com/cellserver/cellserver/internal/policy/describe"
 )
 
 // A Reading shows by one line how some files were read.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/describe"
+	"github.com/cellserver/cellserver/internal/policy/describe"
 )
 
 var (

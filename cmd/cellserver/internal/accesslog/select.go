@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/httproute"
+	"github.com/cellserver/cellserver/internal/rule/httproute"
 )
 
 // The method and the path may both be in one field, as in "GET /a HTTP/1.1".

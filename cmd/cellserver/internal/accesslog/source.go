@@ -5,8 +5,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/cellserver/cellserver/internal/caller"
-	"github.com/cellserver/cellserver/internal/textfile"
+	"github.com/cellserver/cellserver/internal/rule/caller"
+	"github.com/cellserver/cellserver/internal/sys/textfile"
 )
 
 // maxLeadingLines is how many lines may come before the first in a known format.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/describe"
+	"github.com/cellserver/cellserver/internal/policy/describe"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/plansync"
+	"github.com/cellserver/cellserver/internal/policy/plansync"
 )
 
 // Times outside these years are placeholders or other numbers, and the engine cannot count at all of them.

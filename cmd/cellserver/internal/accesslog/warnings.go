@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cellserver/cellserver/internal/caller"
-	"github.com/cellserver/cellserver/internal/describe"
+	"github.com/cellserver/cellserver/internal/policy/describe"
+	"github.com/cellserver/cellserver/internal/rule/caller"
 )
 
 // cloudflare has the ranges of www.cloudflare.com/ips. They only lead to a warning, and are never trusted.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
-	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/server"
+	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/server"
 )
 
 // checkConfig validates the arguments of a server, without starting one.

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
-	"github.com/cellserver/cellserver/engine"
+	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/policy"
-	"github.com/cellserver/cellserver/internal/vfs"
+	"github.com/cellserver/cellserver/internal/shard"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 	"github.com/cellserver/cellserver/persistence"
-	"github.com/cellserver/cellserver/shard"
 )
 
 // checkFiles reports on files that cellserver or Redis has written: cellserver check [--fix] FILE... A manifest stands for all

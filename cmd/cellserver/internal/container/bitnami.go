@@ -6,8 +6,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/internal/bounded"
+	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/sys/bounded"
 )
 
 // This file reads the variables of Bitnami's images, which hold one setting each. Like those images, it leaves them alone

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/config"
 )
 
 // defaultFile is read by a server whose command names no configuration.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/config"
 )
 
 // endpointFile tells the health check, which does not see the container's command, where the server

@@ -8,7 +8,7 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
-	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/config"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
-	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/version"
 )
 

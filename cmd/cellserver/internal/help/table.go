@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
-	"github.com/cellserver/cellserver/server"
+	"github.com/cellserver/cellserver/internal/server"
 )
 
 // A Table has all commands of the program.

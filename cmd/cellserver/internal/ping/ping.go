@@ -9,8 +9,8 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/container"
-	"github.com/cellserver/cellserver/config"
-	"github.com/cellserver/cellserver/server"
+	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/server"
 )
 
 // Command is cellserver ping.

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/respclient"
 	"github.com/cellserver/cellserver/internal/storeconn"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/respclient"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // These tests use a mock, for what a Redis without modules cannot show. compat_test/process has the others.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"github.com/cellserver/cellserver/command"
+	"github.com/cellserver/cellserver/internal/command"
 	"github.com/cellserver/cellserver/resp"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"github.com/cellserver/cellserver/acl"
-	"github.com/cellserver/cellserver/command"
-	"github.com/cellserver/cellserver/config"
+	"github.com/cellserver/cellserver/internal/acl"
+	"github.com/cellserver/cellserver/internal/command"
+	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/resp"
 )
 

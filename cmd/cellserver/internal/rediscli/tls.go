@@ -8,7 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/cellserver/cellserver/internal/bounded"
+	"github.com/cellserver/cellserver/internal/sys/bounded"
 )
 
 type tlsOptions struct {

@@ -12,8 +12,8 @@ import (
 	"github.com/redis/rueidis"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
-	"github.com/cellserver/cellserver/internal/bounded"
 	"github.com/cellserver/cellserver/internal/storeconn"
+	"github.com/cellserver/cellserver/internal/sys/bounded"
 )
 
 // TLSOptions are those that At reads.

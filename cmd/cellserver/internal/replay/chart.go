@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/describe"
-	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/policy/describe"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 )
 
 // A chart has its positions in percent, from the left and from the bottom, so that it fits any screen.

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/cellserver/cellserver/internal/realredis"
+	"github.com/cellserver/cellserver/internal/testutil/realredis"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/accesslog"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
-	"github.com/cellserver/cellserver/internal/caller"
+	"github.com/cellserver/cellserver/internal/rule/caller"
 )
 
 // checkOptions refuses options that could take no effect.

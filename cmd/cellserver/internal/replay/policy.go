@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/accesslog"
-	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/policy"
 )
 

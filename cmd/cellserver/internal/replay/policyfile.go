@@ -5,9 +5,9 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
-	"github.com/cellserver/cellserver/internal/bounded"
-	"github.com/cellserver/cellserver/internal/plansync"
 	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/internal/policy/plansync"
+	"github.com/cellserver/cellserver/internal/sys/bounded"
 )
 
 // addPolicies adds a trial for each policy that the options name, or for a file's only one.

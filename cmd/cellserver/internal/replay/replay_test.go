@@ -18,7 +18,7 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/accesslog"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
-	"github.com/cellserver/cellserver/internal/testenv"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 // replayed runs the command on a log.

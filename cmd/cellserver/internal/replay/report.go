@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/accesslog"
-	"github.com/cellserver/cellserver/internal/describe"
+	"github.com/cellserver/cellserver/internal/policy/describe"
 )
 
 // A report is the JSON. Callers' names are as describe.Name writes them.

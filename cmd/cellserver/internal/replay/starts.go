@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/accesslog"
-	"github.com/cellserver/cellserver/internal/describe"
+	"github.com/cellserver/cellserver/internal/policy/describe"
 )
 
 // addAsStarts gives the next calls, at their time stamps, to a second run with the same limits.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/accesslog"
-	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 )
 
 // shares are the parts of all callers that the suggestions spare.

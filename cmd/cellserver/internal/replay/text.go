@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
-	"github.com/cellserver/cellserver/internal/describe"
+	"github.com/cellserver/cellserver/internal/policy/describe"
 )
 
 // A section is a sentence and its tables, for the terminal and for the page.

@@ -7,9 +7,9 @@ import (
 	"fmt"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/accesslog"
-	"github.com/cellserver/cellserver/engine"
 	"github.com/cellserver/cellserver/gcra"
-	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/engine"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 	"github.com/cellserver/cellserver/keyspace"
 )
 

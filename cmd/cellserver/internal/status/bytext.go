@@ -6,7 +6,7 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 )
 
-import shared "github.com/cellserver/cellserver/internal/problem"
+import shared "github.com/cellserver/cellserver/internal/server/problem"
 
 // This file understands a node of 1.0.0, which tells only in sentences what later nodes also tell in fields.
 // It is the only code of this package that reads a server's English. Delete it when 1.0.0 is no longer supported.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
-	shared "github.com/cellserver/cellserver/internal/problem"
-	"github.com/cellserver/cellserver/replication"
+	"github.com/cellserver/cellserver/internal/replication"
+	shared "github.com/cellserver/cellserver/internal/server/problem"
 )
 
 // The texts in this file are those of 1.0.0. Its own status reads them as bytext.go does, so today's servers must keep them.

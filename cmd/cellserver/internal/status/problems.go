@@ -9,8 +9,8 @@ import (
 	"unicode"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
-	"github.com/cellserver/cellserver/internal/describe"
-	shared "github.com/cellserver/cellserver/internal/problem"
+	"github.com/cellserver/cellserver/internal/policy/describe"
+	shared "github.com/cellserver/cellserver/internal/server/problem"
 )
 
 type problem = shared.Problem

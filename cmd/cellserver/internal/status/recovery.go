@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/cluster"
-	"github.com/cellserver/cellserver/internal/revision"
+	"github.com/cellserver/cellserver/internal/replication/revision"
 )
 
 // This file says what each node has, and where to send which command, when a person has to decide.

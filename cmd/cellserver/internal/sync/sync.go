@@ -9,7 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
-	"github.com/cellserver/cellserver/internal/plansync"
+	"github.com/cellserver/cellserver/internal/policy/plansync"
 )
 
 // Command is cellserver sync.

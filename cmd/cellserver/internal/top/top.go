@@ -8,7 +8,7 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
-	"github.com/cellserver/cellserver/internal/describe"
+	"github.com/cellserver/cellserver/internal/policy/describe"
 )
 
 // Command is cellserver top.

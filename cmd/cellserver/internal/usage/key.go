@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
-	"github.com/cellserver/cellserver/internal/describe"
-	"github.com/cellserver/cellserver/internal/notation"
-	"github.com/cellserver/cellserver/internal/verdict"
+	"github.com/cellserver/cellserver/internal/policy/describe"
+	"github.com/cellserver/cellserver/internal/policy/verdict"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 )
 
 // A key is one of CL.THROTTLE and its relatives.

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cellserver/cellserver/engine"
-	"github.com/cellserver/cellserver/internal/describe"
-	"github.com/cellserver/cellserver/internal/notation"
+	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/policy"
-	"github.com/cellserver/cellserver/internal/verdict"
+	"github.com/cellserver/cellserver/internal/policy/describe"
+	"github.com/cellserver/cellserver/internal/policy/verdict"
+	"github.com/cellserver/cellserver/internal/rule/notation"
 )
 
 // This file allows for calls that name their plan, as in api:pro. The server does not store that name, so

@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
-	"github.com/cellserver/cellserver/internal/describe"
-	"github.com/cellserver/cellserver/internal/topk"
-	"github.com/cellserver/cellserver/internal/verdict"
+	"github.com/cellserver/cellserver/internal/engine/topk"
+	"github.com/cellserver/cellserver/internal/policy/describe"
+	"github.com/cellserver/cellserver/internal/policy/verdict"
 )
 
 // maxSimilarKeys is how many other keys a report suggests.

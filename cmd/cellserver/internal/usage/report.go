@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
-	"github.com/cellserver/cellserver/internal/describe"
-	"github.com/cellserver/cellserver/internal/verdict"
+	"github.com/cellserver/cellserver/internal/policy/describe"
+	"github.com/cellserver/cellserver/internal/policy/verdict"
 )
 
 // maxIdlePolicies is up to how many policies the table also has those that the caller does not use.

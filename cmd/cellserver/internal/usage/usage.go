@@ -9,8 +9,8 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
-	"github.com/cellserver/cellserver/internal/describe"
-	"github.com/cellserver/cellserver/internal/verdict"
+	"github.com/cellserver/cellserver/internal/policy/describe"
+	"github.com/cellserver/cellserver/internal/policy/verdict"
 )
 
 // Command is cellserver usage.

@@ -1,0 +1,144 @@
+package server
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/cellserver/cellserver/internal/topology"
+	"github.com/cellserver/cellserver/resp"
+)
+
+// This file has the commands that publish and subscribe.
+
+// confirmations are the first words of the replies to SUBSCRIBE and its relatives.
+var confirmations = [channelKinds]struct{ subscribed, unsubscribed string }{
+	plainChannel:   {"subscribe", "unsubscribe"},
+	channelPattern: {"psubscribe", "punsubscribe"},
+	shardChannel:   {"ssubscribe", "sunsubscribe"},
+}
+
+// subscribeTo returns the handler of SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE, which confirms each name with a separate push.
+func subscribeTo(kind channelKind) func(*loop, *conn, [][]byte, *resp.Writer) {
+	return func(l *loop, c *conn, args [][]byte, w *resp.Writer) {
+		l.inSteps(args, w, &naming{do: func(name []byte, w *resp.Writer) {
+			l.server.pubsub.subscribe(c, kind, string(name))
+			confirm(w, confirmations[kind].subscribed, name, c.subs.told(kind))
+		}})
+	}
+}
+
+// unsubscribeFrom returns the handler of UNSUBSCRIBE, PUNSUBSCRIBE or SUNSUBSCRIBE.
+func unsubscribeFrom(kind channelKind) func(*loop, *conn, [][]byte, *resp.Writer) {
+	verb := confirmations[kind].unsubscribed
+	return func(l *loop, c *conn, args [][]byte, w *resp.Writer) {
+		if len(args) == 1 {
+			for _, name := range c.subs.sorted(kind) {
+				args = append(args, []byte(name))
+			}
+		}
+		if len(args) == 1 {
+			c.answersAnyway = true
+			confirm(w, verb, nil, c.subs.told(kind))
+			return
+		}
+		l.inSteps(args, w, &naming{do: func(name []byte, w *resp.Writer) {
+			l.server.pubsub.unsubscribe(c, kind, string(name))
+			confirm(w, verb, name, c.subs.told(kind))
+		}})
+	}
+}
+
+// naming is SUBSCRIBE, UNSUBSCRIBE or a relative: it handles one name after another.
+type naming struct {
+	done int // names
+	do   func(name []byte, w *resp.Writer)
+}
+
+func (t *naming) step(l *loop, words [][]byte, w *resp.Writer, until time.Duration) (done bool) {
+	l.client.answersAnyway = true
+	names := words[1:]
+	for next := true; next; next = t.done < len(names) && l.server.clock.Uptime() < until {
+		some := names[t.done:min(len(names), t.done+pieceLength)]
+		for _, name := range some {
+			t.do(name, w)
+		}
+		t.done += len(some)
+	}
+	return t.done == len(names)
+}
+
+func (t *naming) reply(*resp.Writer) {}
+
+func (t *naming) gathered() *gathering { return nil }
+
+func publishTo(kind channelKind) func(*loop, *session, [][]byte, *resp.Writer) {
+	return func(l *loop, _ *session, args [][]byte, w *resp.Writer) {
+		if l.view != nil && kind == plainChannel {
+			l.publishInCluster(args, w)
+			return
+		}
+		w.Int(int64(l.server.publish(kind, args[1], args[2])))
+		l.tellReplicas(args)
+	}
+}
+
+// publishInCluster answers PUBLISH at a node of a cluster. The subscribers at all nodes get the message; only those at this one are counted.
+func (l *loop) publishInCluster(args [][]byte, w *resp.Writer) {
+	message := &topology.Message{Channel: bytes.Clone(args[1]), Payload: bytes.Clone(args[2])}
+	if err := l.server.member.Publish(message); err != nil {
+		w.Error(err.Error())
+		return
+	}
+	w.Int(int64(l.server.publish(plainChannel, args[1], args[2])))
+}
+
+// tellReplicas puts a command that changes no key into the stream, if this server makes the stream. In a step, it comes after the changes
+// that the step has made until now.
+func (l *loop) tellReplicas(words [][]byte) {
+	s := l.server
+	if !s.replicas.isOn.Load() || s.isReplica() {
+		return
+	}
+	if held := slices.Index(l.holds, true); held >= 0 {
+		s.shards.At(held).Tell(words)
+		return
+	}
+	s.stream.Tell(words)
+}
+
+// listChannels returns the handler of PUBSUB CHANNELS or SHARDCHANNELS.
+func listChannels(kind channelKind) func(*loop, *session, [][]byte, *resp.Writer) {
+	return func(l *loop, _ *session, args [][]byte, w *resp.Writer) {
+		var pattern []byte
+		switch len(args) {
+		case 2:
+		case 3:
+			pattern = args[2]
+		default:
+			w.Error(resp.UnknownSubcommandOrArity("pubsub", args[1]))
+			return
+		}
+		names := l.server.pubsub.channels(kind, pattern)
+		w.Array(len(names))
+		for _, name := range names {
+			w.BulkString(name)
+		}
+	}
+}
+
+// countSubscribers returns the handler of PUBSUB NUMSUB or SHARDNUMSUB.
+func countSubscribers(kind channelKind) func(*loop, *session, [][]byte, *resp.Writer) {
+	return func(l *loop, _ *session, args [][]byte, w *resp.Writer) {
+		names := args[2:]
+		w.Array(2 * len(names))
+		for i, count := range l.server.pubsub.counts(kind, names) {
+			w.Bulk(names[i])
+			w.Int(int64(count))
+		}
+	}
+}
+
+func pubsubNumPat(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
+	w.Int(int64(l.server.pubsub.size(channelPattern)))
+}

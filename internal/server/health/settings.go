@@ -1,0 +1,79 @@
+package health
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/cellserver/cellserver/internal/config"
+)
+
+// settings are those that nodes compare. None has a secret. A difference is a problem if breaks says that
+// callers would lose something by going from this node to the other, and otherwise a note.
+var settings = []struct {
+	name   string
+	breaks func(own, other string) bool
+}{
+	{"databases", isFewer},
+	{"port", becomes("off")},
+	{"tls-port", becomes("off")},
+	{"standalone-port", becomes("off")},
+	{"tls-standalone-port", becomes("off")},
+	{"tls-auth-clients", becomes("yes")},
+	{"protected-mode", becomes("yes")},
+	{"limits-only", becomes("yes")},
+	{"maxmemory-policy", becomes(config.NoEviction)},
+	{"appendonly", becomes("no")},
+	{"rename-command", func(string, string) bool { return true }},
+	{"maxmemory", nil}, // a replica reports by itself that its own is too small
+	{"maxclients", nil},
+	{"timeout", nil},
+	{"appendfsync", nil},
+	{"aof-min-ttl", nil},
+	{"aof-slack-percent", nil},
+	{"min-replicas-to-write", nil},
+	{"sync-replicas", nil},
+	{"cluster-node-timeout", nil},
+	{"cluster-lease", nil},
+	{"log-refusals", nil},
+	{"top-keys-privacy", nil},
+	{"notify-denied", nil},
+	{"notify-keyspace-events", nil},
+}
+
+func becomes(value string) func(own, other string) bool {
+	return func(_, other string) bool { return other == value }
+}
+
+func isFewer(own, other string) bool {
+	a, _ := strconv.Atoi(own)
+	b, _ := strconv.Atoi(other)
+	return b < a
+}
+
+// describeSettings leaves out those that have no effect on this node.
+func describeSettings(c *config.Config, hasPassword bool) map[string]string {
+	values := map[string]string{}
+	for _, s := range settings {
+		value, _ := c.Lookup(s.name)
+		if isPort := strings.HasSuffix(s.name, "port"); isPort && value == "0" {
+			value = "off"
+		} else if isPort { // nodes on one machine have different numbers
+			value = "on"
+		}
+		values[s.name] = value
+	}
+	var renamed []string
+	for _, line := range c.Renames {
+		renamed = append(renamed, strings.ToLower(line.Words[len(line.Words)-2])) // the new name is a secret
+	}
+	slices.Sort(renamed)
+	values["rename-command"] = strings.Join(renamed, " ")
+	if hasPassword {
+		delete(values, "protected-mode")
+	}
+	if values["tls-port"] == "off" && values["tls-standalone-port"] == "off" {
+		delete(values, "tls-auth-clients")
+	}
+	return values
+}

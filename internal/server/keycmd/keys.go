@@ -1,0 +1,251 @@
+package keycmd
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/engine"
+	"github.com/cellserver/cellserver/internal/server/argv"
+	"github.com/cellserver/cellserver/internal/server/clock"
+	"github.com/cellserver/cellserver/internal/server/notify"
+	"github.com/cellserver/cellserver/keyspace"
+	"github.com/cellserver/cellserver/resp"
+)
+
+// This file has the commands on single keys that neither read nor write a key's value, nor set its expiry.
+
+// eachKey calls do for each key, in order, of a call whose words are all keys. If there are several, it first prefetches the
+// memory that their lookups need, which halves the time of a command with very many keys.
+func (env *Env) eachKey(c Call, do func(e *engine.Engine, key engine.Key)) {
+	if len(c.Args) == 2 {
+		do(env.Shards.EngineOf(c.Key), c.Key)
+		return
+	}
+	var keys [keyspace.PreloadKeys]engine.Key
+	for words := range slices.Chunk(c.Args[1:], len(keys)) {
+		for i, word := range words {
+			keys[i] = env.Shards.Key(c.Key.DB, word)
+			env.Shards.EngineOf(keys[i]).Announce(&keys[i])
+		}
+		for i := range words {
+			env.Shards.EngineOf(keys[i]).Preload()
+		}
+		for i := range words {
+			do(env.Shards.EngineOf(keys[i]), keys[i])
+		}
+	}
+}
+
+func del(env *Env, c Call, w *resp.Writer) {
+	deleted := int64(0)
+	env.eachKey(c, func(e *engine.Engine, key engine.Key) {
+		if env.remove(e, key) {
+			deleted++
+		}
+	})
+	w.Int(deleted)
+}
+
+func exists(env *Env, c Call, w *resp.Writer) { countLive(env, c, w, (*engine.Engine).Value) }
+
+func touch(env *Env, c Call, w *resp.Writer) { countLive(env, c, w, (*engine.Engine).TouchValue) }
+
+// countLive replies with the number of the call's keys that read finds alive.
+func countLive(env *Env, c Call, w *resp.Writer, read func(*engine.Engine, engine.Key) (engine.Value, bool)) {
+	found := int64(0)
+	env.eachKey(c, func(e *engine.Engine, key engine.Key) {
+		if _, live := read(e, key); live {
+			found++
+		}
+	})
+	w.Int(found)
+}
+
+func typeOf(env *Env, c Call, w *resp.Writer) {
+	if _, live := env.Shards.EngineOf(c.Key).Value(c.Key); live {
+		w.Simple("string")
+	} else {
+		w.Simple("none")
+	}
+}
+
+// inSeconds rounds milliseconds to seconds as TTL and EXPIRETIME do.
+func inSeconds(millis int64) int64 { return millis/1000 + millis%1000/500 }
+
+// writeExpiry replies with a value computed from a key's expiry, or with Redis's -2 for a missing key and -1 for a key without
+// an expiry.
+func writeExpiry(env *Env, c Call, w *resp.Writer, of func(expiryMillis, nowMillis int64) int64) {
+	e := env.Shards.EngineOf(c.Key)
+	switch v, live := e.Value(c.Key); {
+	case !live:
+		w.Int(-2)
+	case v.ExpiryMillis == engine.NoExpiry:
+		w.Int(-1)
+	default:
+		w.Int(of(v.ExpiryMillis, e.Now()/clock.NanosPerMilli))
+	}
+}
+
+func ttl(env *Env, c Call, w *resp.Writer) {
+	writeExpiry(env, c, w, func(expiry, now int64) int64 { return inSeconds(expiry - now) })
+}
+
+func pttl(env *Env, c Call, w *resp.Writer) {
+	writeExpiry(env, c, w, func(expiry, now int64) int64 { return expiry - now })
+}
+
+func expireTime(env *Env, c Call, w *resp.Writer) {
+	writeExpiry(env, c, w, func(expiry, _ int64) int64 { return inSeconds(expiry) })
+}
+
+func pexpireTime(env *Env, c Call, w *resp.Writer) {
+	writeExpiry(env, c, w, func(expiry, _ int64) int64 { return expiry })
+}
+
+func rename(env *Env, c Call, w *resp.Writer) {
+	if v, live := move(env, c, w); live {
+		moveTo(env, c, v)
+		w.OK()
+	}
+}
+
+func renameNX(env *Env, c Call, w *resp.Writer) {
+	v, live := move(env, c, w)
+	if !live {
+		return
+	}
+	to := env.Shards.Key(c.Key.DB, c.Args[2])
+	if env.Shards.EngineOf(to).Live(to) {
+		w.Int(0)
+		return
+	}
+	moveTo(env, c, v)
+	w.Int(1)
+}
+
+// move returns the value of the key to be renamed, or replies that the key does not exist.
+func move(env *Env, c Call, w *resp.Writer) (v engine.Value, live bool) {
+	v, live = env.Shards.EngineOf(c.Key).PeekValue(c.Key)
+	if !live {
+		w.Error(argv.ErrNoSuchKey.Error())
+	}
+	return v, live
+}
+
+func moveTo(env *Env, c Call, v engine.Value) {
+	if bytes.Equal(c.Args[1], c.Args[2]) {
+		return
+	}
+	to := env.Shards.Key(c.Key.DB, c.Args[2])
+	env.Shards.EngineOf(c.Key).Delete(c.Key)
+	env.replace(to, v)
+	env.Events.Notify(notify.EventOfKeys, "rename_from", c.Key.DB, c.Key.Bytes)
+	env.Events.Notify(notify.EventOfKeys, "rename_to", to.DB, to.Bytes)
+}
+
+// replace stores the value that RENAME or COPY brings. To Redis the key is then new, whatever it
+// held, and it has the event of a new key. A TAT is stored in place, without that event.
+func (env *Env) replace(key engine.Key, v engine.Value) {
+	e := env.Shards.EngineOf(key)
+	if !v.IsTAT() {
+		e.Delete(key)
+	}
+	e.StoreValue(key, v)
+}
+
+const errSameObject = "ERR source and destination objects are the same"
+
+// copyKey answers COPY source destination [DB n] [REPLACE].
+func copyKey(env *Env, c Call, w *resp.Writer) {
+	to, replace := env.Shards.Key(c.Key.DB, c.Args[2]), false
+	for i := 3; i < len(c.Args); i++ {
+		switch {
+		case argv.Is(c.Args[i], "REPLACE"):
+			replace = true
+		case argv.Is(c.Args[i], "DB") && i+1 < len(c.Args):
+			i++
+			db, err := env.ParseDB(c.Args[i])
+			if err != nil {
+				w.Error(err.Error())
+				return
+			}
+			if db != 0 && env.Config().ClusterEnabled && !c.Standalone {
+				w.Error("ERR Copying to another database is not allowed in cluster mode")
+				return
+			}
+			to.DB = db
+		default:
+			w.Error(argv.ErrSyntax.Error())
+			return
+		}
+	}
+	if to.DB == c.Key.DB && bytes.Equal(c.Args[1], c.Args[2]) {
+		w.Error(errSameObject)
+		return
+	}
+	v, live := env.Shards.EngineOf(c.Key).Value(c.Key)
+	if !live || !replace && env.Shards.EngineOf(to).Live(to) {
+		w.Int(0)
+		return
+	}
+	env.replace(to, v)
+	env.Events.Notify(notify.EventOfKeys, "copy_to", to.DB, to.Bytes)
+	w.Int(1)
+}
+
+// moveKey answers MOVE key db. The key's shard is the same in every database.
+func moveKey(env *Env, c Call, w *resp.Writer) {
+	if env.Config().ClusterEnabled && !c.Standalone {
+		w.Error("ERR MOVE is not allowed in cluster mode")
+		return
+	}
+	db, err := env.ParseDB(c.Args[2])
+	if err != nil {
+		w.Error(err.Error())
+		return
+	}
+	if db == c.Key.DB {
+		w.Error(errSameObject)
+		return
+	}
+	e, to := env.Shards.EngineOf(c.Key), c.Key
+	to.DB = db
+	v, live := e.PeekValue(c.Key)
+	if !live || e.Live(to) {
+		w.Int(0)
+		return
+	}
+	e.Delete(c.Key)
+	e.StoreValue(to, v)
+	env.Events.Notify(notify.EventOfKeys, "move_from", c.Key.DB, c.Key.Bytes)
+	env.Events.Notify(notify.EventOfKeys, "move_to", to.DB, to.Bytes)
+	w.Int(1)
+}
+
+// The engine's arrays per database are exactly as long as the configuration's limit on databases.
+var _ [config.MaxDatabases]struct{} = [engine.Databases]struct{}{}
+
+// ParseDB reads the number of a database, which must be below the value of the directive databases.
+func (env *Env) ParseDB(word []byte) (int, error) {
+	n, ok := resp.ParseRedisInt(word)
+	switch {
+	case !ok:
+		return 0, argv.ErrNotInteger
+	case n < math.MinInt32 || n > math.MaxInt32:
+		return 0, argv.ReplyError("ERR value is out of range, value must between -2147483648 and 2147483647")
+	case n < 0 || n >= int64(env.Config().Databases):
+		return 0, argv.ErrDBIndex
+	}
+	return int(n), nil
+}
+
+// remove deletes a key, tells of it, and reports whether it was there.
+func (env *Env) remove(e *engine.Engine, key engine.Key) bool {
+	live := e.Delete(key)
+	if live {
+		env.Events.Notify(notify.EventOfKeys, "del", key.DB, key.Bytes)
+	}
+	return live
+}

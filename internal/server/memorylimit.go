@@ -1,0 +1,73 @@
+package server
+
+import (
+	"time"
+
+	"github.com/cellserver/cellserver/internal/server/process"
+	"github.com/cellserver/cellserver/internal/sys/cgroup"
+)
+
+// This file derives the default of maxmemory and the bounds of clients and scripts from the
+// container's memory limit, which can change while the server runs.
+
+const (
+	// limitEvery is how often a busy server reads its limit. A flood adds a few MB in that time.
+	limitEvery = 200 * time.Millisecond
+	// restingLimitEvery is the same for a server without work. Its first request ends the wait.
+	restingLimitEvery = 10 * time.Second
+)
+
+// boundMemory sets the default of maxmemory, and the bounds for scripts and clients.
+func (s *Server) boundMemory(c *Config, limit cgroup.MemoryLimit) {
+	if limit.OfGroup && process.DefaultMaxMemory(c, limit.Bytes) {
+		s.log.Notice("maxmemory is %d bytes of the container's %d, with maxmemory-policy %s. Both can be configured.",
+			c.MaxMemoryBytes, limit.Bytes, c.MaxMemoryPolicy)
+	}
+	if 0 < c.MaxMemoryBytes && c.MaxMemoryBytes < 1<<20 {
+		s.log.Warning("WARNING: You specified a maxmemory value that is less than 1MB (current value is %d bytes). Are you sure this is "+
+			"what you really want?", c.MaxMemoryBytes)
+	}
+	if limit.OfGroup && c.MaxMemoryBytes >= limit.Bytes {
+		s.log.Warning("maxmemory is %d bytes, but the container has only %d, so the kernel may kill the server. Lower maxmemory.",
+			c.MaxMemoryBytes, limit.Bytes)
+	}
+	bounds := process.BoundsUnder(limit, c.MaxMemoryBytes)
+	s.bounds.Store(&bounds)
+	s.scripts.SetLimits(bounds.Scripts)
+	s.handshakes.SetMaxBytes(bounds.Handshakes)
+	s.standalone.relay.SetMaxBytes(bounds.Relay)
+}
+
+// followMemoryLimit applies each change of the limit, until the loops have ended.
+func (s *Server) followMemoryLimit() {
+	for s.standBy(limitEvery, restingLimitEvery) {
+		if limit := s.machine.memory.Limit(); limit != s.bounds.Load().Limit {
+			s.applyMemoryLimit(limit)
+		}
+	}
+}
+
+// applyMemoryLimit gives the server the settings that a start under the limit would give it.
+func (s *Server) applyMemoryLimit(limit cgroup.MemoryLimit) {
+	s.setting.Lock()
+	defer s.setting.Unlock()
+	before := s.bounds.Load().Limit
+	s.log.Notice("The memory limit has changed: %d bytes instead of %d", limit.Bytes, before.Bytes)
+	next := process.WithoutDefaultMaxMemory(s.config(), before.OfGroup).Clone()
+	s.boundMemory(next, limit)
+	s.settings.Store(next)
+	if s.isOverLimit(next) {
+		s.maxmemory.warmUp.end()
+	}
+	s.fitHeap()
+	s.tell(func(*loop) {}) // wakes resting loops, which may have to evict now
+}
+
+// checkRoom returns a process.FullError if loading more keys would get the server killed.
+func (s *Server) checkRoom() error {
+	limit, sockets := s.bounds.Load().Limit.Bytes, s.sockets.Bytes()
+	if int64(process.AllocatedBytes())+sockets < limit/4 {
+		return nil // asking the kernel would slow down the load
+	}
+	return s.memory.CheckRoom(s.machine.memory, limit, sockets)
+}

@@ -1,0 +1,93 @@
+package policycmd
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/cellserver/cellserver/internal/engine"
+	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/internal/policy/policykey"
+	"github.com/cellserver/cellserver/internal/rule/limitstate"
+	"github.com/cellserver/cellserver/internal/slot"
+)
+
+// This file keeps a ticket from before a CL.RESET from refunding usage that came after it.
+//
+// A reset takes the identity's holds out of its tickets, which leaves no key behind. If the tickets are
+// many, or some may be on another node, it stores its time instead, and each ticket is compared with that.
+
+// forgetHolds takes out of the open tickets what an identity has reserved in one policy, or with "" in
+// all. It returns false, and changes nothing, if they are too many for one step.
+func (s *Service) forgetHolds(e *engine.Engine, prefix *engine.Key, id []byte, only string) bool {
+	type change struct {
+		key   []byte
+		value engine.Value
+	}
+	var changes []change
+	var r limitstate.Record
+	caller := CallerHash(id)
+	next := e.ScanTickets(prefix.DB, slot.Of(id), caller, 0, ticketsAtOnce, func(key []byte, v engine.Value) {
+		_ = r.Decode(v.Bytes) // another value has no holds
+		before := len(r.Holds) + len(r.Places)
+		dropHolds(&r, caller, only)
+		r.Places = slices.DeleteFunc(r.Places, func(place []byte) bool {
+			own := policykey.Prefix(place)
+			name, _, _, _ := policykey.Split(place[len(own):])
+			return bytes.Equal(own, prefix.Bytes) && (only == "" || string(name) == only)
+		})
+		if len(r.Holds)+len(r.Places) < before {
+			changes = append(changes, change{bytes.Clone(key), engine.Value{Bytes: r.Append(nil), ExpiryMillis: v.ExpiryMillis}})
+		}
+	})
+	if next != 0 {
+		return false
+	}
+	for _, c := range changes {
+		e.StoreValue(s.shards.Key(prefix.DB, c.key), c.value)
+	}
+	return true
+}
+
+func dropHolds(r *limitstate.Record, caller uint64, only string) {
+	r.Holds = slices.DeleteFunc(r.Holds, func(h limitstate.Hold) bool {
+		t := &r.Triples[h.Triple]
+		return t.Caller == caller && len(t.Policy) > 0 && (only == "" || string(t.Policy) == only)
+	})
+}
+
+func (s *Service) resetKey(prefix *engine.Key, policyName string) engine.Key {
+	_, w := s.on(prefix)
+	w.resetKey = append(append(w.resetKey[:0], prefix.Bytes...), ':')
+	w.resetKey = append(append(w.resetKey, policyName...), policy.ResetSuffix...)
+	return s.shards.Key(prefix.DB, w.resetKey)
+}
+
+// storeResetTime notes that a counter was removed now. The note lasts as long as the counter would have,
+// since no ticket can refund its tokens later than that.
+func (s *Service) storeResetTime(e *engine.Engine, prefix *engine.Key, policyName string, expiryMillis int64) {
+	key := s.resetKey(prefix, policyName)
+	earlier, _ := e.PeekValue(key)
+	note := limitstate.Record{AtNanos: e.Now(), Triples: make([]limitstate.Triple, 1)}
+	e.StoreVerbatim(key, note.Append(nil), max(expiryMillis, earlier.ExpiryMillis))
+	e.Advance(e.Now() + 1) // so that a reservation later in this batch has a later time
+}
+
+// resetTime returns the stored time of an identity's last reset in a policy, or 0.
+func (s *Service) resetTime(prefix *engine.Key, policyName string) (unixNanos int64) {
+	e, _ := s.on(prefix)
+	if !e.MayHaveString(prefix.DB, []byte(policy.ResetSuffix)) {
+		return 0
+	}
+	key := s.resetKey(prefix, policyName)
+	return limitstate.TimeOfRecord(e.PeekString(&key))
+}
+
+// dropResetHolds applies the stored times to the records of an open ticket that a call has read.
+func (s *Service) dropResetHolds(r *Request) {
+	for _, c := range r.checks {
+		rec, name := &r.ticket.records[c.record], c.parts[0].policy.Name
+		if c.rule == nil && rec.AtNanos <= s.resetTime(&c.key, name) {
+			dropHolds(&rec.Record, c.callerHash, name)
+		}
+	}
+}

@@ -1,0 +1,117 @@
+package policycmd
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/engine"
+	"github.com/cellserver/cellserver/internal/policy"
+	"github.com/cellserver/cellserver/internal/rule/limitstate"
+	"github.com/cellserver/cellserver/internal/server/argv"
+	"github.com/cellserver/cellserver/internal/server/drift"
+	"github.com/cellserver/cellserver/internal/server/logging"
+	"github.com/cellserver/cellserver/internal/shard"
+)
+
+// A Service has the policies of one server. A method that takes a key needs that key's shard. Any
+// goroutine may call the others.
+type Service struct {
+	Drift drift.Tracker // the server sets its Options
+	// CalendarInCall is set for good when a call has brought its own limit that follows the calendar.
+	// On the fast path, the caches of parsed limits set it at a miss, so it costs a call nothing.
+	CalendarInCall atomic.Bool
+	// PlanInCall is set for good when a call has named a plan, which cellserver usage has to allow for.
+	PlanInCall atomic.Bool
+	// Changed, unless nil, is called when a reload has brought other policies.
+	Changed func()
+
+	shards  *shard.Set
+	log     *logging.Logger
+	path    string // "": the server has no policy file
+	current atomic.Pointer[loaded]
+	workers []worker // by shard
+
+	loading    sync.Mutex
+	seen       fileState // of the last load; guarded by loading
+	loadFailed atomic.Bool
+	counting   sync.Mutex // held to read the counters, and to carry them over to a new file
+
+	closing     sync.Mutex
+	unclosed    []engine.Key // the records for CloseRecords; guarded by closing
+	hasUnclosed atomic.Bool
+}
+
+// A worker is the memory that commands use on one shard. Only the shard's holder may use it, except
+// that anyone may read the counters.
+type worker struct {
+	shard       *shard.Shard
+	announced   []*Check
+	prefetched  *policy.Policy // for the last of them
+	resolver    policy.Resolver
+	assignments policy.Assignments
+	decisions   []gcra.Decision
+	enforced    []gcra.Decision
+	indexes     []int   // of enforced, among all limits of the call
+	encoded     []byte  // the last record of a ticket
+	resetKey    []byte  // the last key of a reset's time
+	check       Check   // of a call outside a batch
+	request     Request // the same, of triples
+	noted       *loaded // the file whose suffixes the engine has been told
+	zones       zoneNames
+
+	counterChanges uint64 // the engine's changes that decisions have made
+
+	blocked, unknown atomic.Uint64
+	tickets          [ticketEvents]atomic.Uint64
+	_                [cacheLineBytes]byte
+}
+
+const cacheLineBytes = 64
+
+// New reads the policy file, unless path is empty.
+func New(path string, shards *shard.Set, log *logging.Logger) (*Service, error) {
+	s := &Service{shards: shards, log: log, path: path, workers: make([]worker, shards.Count())}
+	for i := range s.workers {
+		s.workers[i].shard = shards.At(i)
+		s.workers[i].resolver.UsedCalendar = &s.CalendarInCall
+	}
+	s.current.Store(&loaded{Set: new(policy.Set)})
+	if path == "" {
+		return s, nil
+	}
+	return s, s.load()
+}
+
+// on returns the engine and the worker of a key's shard.
+func (s *Service) on(key *engine.Key) (*engine.Engine, *worker) {
+	w := &s.workers[s.shards.OfHash(key.Hash)]
+	return w.shard.Engine(), w
+}
+
+const errAssignments = argv.ReplyError("WRONGTYPE the key of this identity's assignments, cl:{id}, holds something else: CL.RESET id removes it")
+
+// decode returns the stored assignments that have not ended. They are valid until the engine stores a
+// string, and until the next call.
+func (w *worker) decode(stored []byte, e *engine.Engine) (as policy.Assignments, err error) {
+	if stored == nil {
+		return nil, nil
+	}
+	if w.assignments, err = limitstate.DecodeAssignments(w.assignments[:0], stored, nowMillis(e)); err != nil {
+		return nil, errAssignments
+	}
+	return w.assignments, nil
+}
+
+const nanosPerMilli = 1_000_000
+
+func nowMillis(e *engine.Engine) int64 { return e.Now() / nanosPerMilli }
+
+// errUnknown names a policy, plan or limit that the file lacks.
+func (s *Service) errUnknown(what string, name []byte) error {
+	end := "'"
+	if s.path == "" {
+		end = "': the server has no policy-file"
+	}
+	return argv.ReplyError("ERR unknown " + what + " '" + argv.Printed(name[:min(len(name), 128)]) + end)
+}

@@ -1,0 +1,83 @@
+package process
+
+import (
+	"math"
+
+	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/sys/cgroup"
+)
+
+// This file fits maxmemory into the memory of a container.
+
+const (
+	// containerPercent is the default of maxmemory in a container, as a percentage of the container's limit. The rest is for
+	// memory that does not count.
+	containerPercent = 75
+	// logRoomBytes is how much less that is with a log, whose changes wait in memory until the disk has them; but it stays at half of the
+	// container's limit at least.
+	logRoomBytes = 16 << 20
+	// leastRoomBytes is what the default leaves of a small container, again down to half of it. The
+	// runtime and its garbage take up to 18 MB, and sockets need some too. With less than 8 MB for the
+	// program's code, the kernel keeps dropping it, and the server all but stops.
+	leastRoomBytes = 32 << 20
+)
+
+// DefaultMaxMemory sets maxmemory in a container with a memory limit, unless the configuration sets it, and reports whether it
+// did. Without it the kernel could kill the server, and all limits would be lost. If containerBytes is 0, the container has no
+// limit.
+func DefaultMaxMemory(c *config.Config, containerBytes int64) bool {
+	if c.Given("maxmemory") || containerBytes == 0 {
+		return false
+	}
+	c.MaxMemoryBytes = maxMemoryWithin(containerBytes, c.AppendOnly)
+	if !c.Given("maxmemory-policy") {
+		c.MaxMemoryPolicy = "volatile-ttl"
+	}
+	return true
+}
+
+func maxMemoryWithin(containerBytes int64, appendOnly bool) int64 {
+	bytes := containerBytes / 100 * containerPercent
+	if appendOnly {
+		bytes -= logRoomBytes
+	}
+	return max(containerBytes/2, min(bytes, containerBytes-leastRoomBytes))
+}
+
+// WithoutDefaultMaxMemory undoes DefaultMaxMemory for CONFIG REWRITE. Written to the file, the default
+// would no longer follow the container's limit.
+func WithoutDefaultMaxMemory(c *config.Config, inContainer bool) *config.Config {
+	if !inContainer || c.Given("maxmemory") {
+		return c
+	}
+	c = c.Clone()
+	c.MaxMemoryBytes = 0
+	if !c.Given("maxmemory-policy") {
+		c.MaxMemoryPolicy = config.NoEviction
+	}
+	return c
+}
+
+// IsFull reports whether the process nears the limit of its container or machine, which
+// applies even if maxmemory is higher or not set.
+func IsFull(limit cgroup.MemoryLimit) bool {
+	allowed := allowedMemory(limit)
+	return allowed > 0 && int64(AllocatedBytes()) > allowed/100*containerPercent
+}
+
+const (
+	// socketRecordBytes is the kernel's memory for a socket with empty buffers.
+	socketRecordBytes = 4 << 10
+	// leastSocketShare is the part of the limit that socket buffers may take however full the process is.
+	leastSocketShare = 64
+)
+
+// SocketBudget returns how many bytes the kernel's buffers for so many sockets may take: half of what
+// the process leaves of its limit. The other half is for what both may add before the next check.
+func SocketBudget(g Gauge, limitBytes int64, sockets int) int64 {
+	if limitBytes == 0 {
+		return math.MaxInt64
+	}
+	free := limitBytes - thrashMarginBytes - g.HeldBytes() - int64(sockets)*socketRecordBytes
+	return max(limitBytes/leastSocketShare, free/2)
+}

@@ -1,0 +1,81 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+
+	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
+)
+
+// This file keeps two servers from overwriting each other's files. A server that saves has its dir
+// locked for as long as it runs. One that saves nothing locks it only while it takes a snapshot on request.
+
+// dirLocks lets several parts of one server share the lock on a directory.
+type dirLocks struct {
+	mu   sync.Mutex
+	held map[string]*dirLock
+}
+
+type dirLock struct {
+	io.Closer
+	users int
+}
+
+// acquire fails only if another process has the lock. A directory that cannot be locked at all may still
+// take files, and if it does not, the write says why.
+func (d *dirLocks) acquire(disk vfs.FS, dir string) (release func(), err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	lock := d.held[dir]
+	if lock == nil {
+		locked, err := disk.Lock(dir)
+		if errors.Is(err, vfs.ErrLocked) {
+			return nil, errDirInUse(dir)
+		}
+		if err != nil {
+			return func() {}, nil
+		}
+		lock = &dirLock{Closer: locked}
+		d.held[dir] = lock
+	}
+	lock.users++
+	return func() {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if lock.users--; lock.users == 0 {
+			delete(d.held, dir)
+			_ = lock.Close()
+		}
+	}, nil
+}
+
+func errDirInUse(dir string) error {
+	return fmt.Errorf("another server keeps its data in %s. Give each server its own directory with --dir", dir)
+}
+
+// LockDir locks the directory that c saves in, if it saves anything, and gives up the earlier one. Calls
+// of LockDir and UnlockDir must not overlap.
+func (s *Store) LockDir(c *config.Config) error {
+	if !c.Saves() {
+		s.UnlockDir()
+		return nil
+	}
+	release, err := s.dirs.acquire(s.Disk, c.Dir)
+	if err != nil {
+		return err
+	}
+	s.UnlockDir()
+	s.releaseDir = release
+	return nil
+}
+
+// UnlockDir lets another server have the directory.
+func (s *Store) UnlockDir() {
+	if s.releaseDir != nil {
+		s.releaseDir()
+		s.releaseDir = nil
+	}
+}
