@@ -141,7 +141,7 @@ type output struct {
 	answersAnyway bool   // the reply to the current command is one that CLIENT REPLY doesn't silence
 }
 
-// A schedule says when a connection gets its turn: see turns.go.
+// A schedule says when a connection gets its turn: see loop_turns.go.
 type schedule struct {
 	batch     *batch // holds an entry of this connection
 	task      *task  // the task that it is working on; nil: none

@@ -13,8 +13,8 @@
 //	deliver messages -> read every ready connection once -> parse -> execute -> write replies -> sweep -> wait
 //
 // A pass gives every connection one short turn, first come, first served. Connections whose commands take long share a part of each
-// pass (turns.go). A command that may be a lot of work and need not be atomic, such as KEYS, is done in steps of a fraction of a
-// millisecond, one per turn (task.go), and what a closed connection leaves behind is cleared away in pieces (chores.go). So no client
+// pass (loop_turns.go). A command that may be a lot of work and need not be atomic, such as KEYS, is done in steps of a fraction of a
+// millisecond, one per turn (loop_task.go), and what a closed connection leaves behind is cleared away in pieces (loop_chores.go). So no client
 // waits long because of what another one asks for.
 //
 // A pass handles its calls in batches of up to 128. Parsing all of them before the first is executed lets the memory accesses of
@@ -33,18 +33,18 @@
 // EXEC is one step over the shards of its commands and of the watched keys. A script is one step over all shards, because the keys it
 // uses are known only while it runs. It runs on the loop of the client that called it. Once it has run for busy-reply-threshold, that
 // loop serves its connections whenever the script yields, and the others serve theirs while they wait for their shards; nearly every
-// command is answered BUSY then (busy.go). What a loop knows about the command it interrupts is its [execution], which it puts
+// command is answered BUSY then (loop_busy.go). What a loop knows about the command it interrupts is its [execution], which it puts
 // aside for that time.
 //
 // # From input to reply
 //
-// A command is looked up and then has to pass the gates: one list of everything that can stop a command, in Redis's order (gates.go).
+// A command is looked up and then has to pass the gates: one list of everything that can stop a command, in Redis's order (call_gates.go).
 // The list is the same for commands from connections, transactions and scripts. While every gate is open for a connection, its
 // calls on limits in their usual forms skip all this and go straight from the input into the batch (loop.addShortCalls).
 //
 // A command runs in a [session], which has the database and the version of the protocol: that of the connection, or that of a script.
 //
-// A batch ends in loop.finish (execute.go). By then all its calls have been applied. It first makes their effects as safe in the log as
+// A batch ends in loop.finish (call_execute.go). By then all its calls have been applied. It first makes their effects as safe in the log as
 // appendfsync asks for, and only then writes the replies.
 //
 // # Policies
@@ -60,14 +60,14 @@
 //
 // A loop wakes up ten times a second even if no client calls, because some work depends only on time: keys expire, clients time
 // out. After two seconds without any work it rests until something happens. Another goroutine then tends its shard, and all
-// other periodic work waits until something can be due: see rest.go.
+// other periodic work waits until something can be due: see loop_rest.go.
 //
 // # Following a master
 //
 // A replica has one goroutine that follows its master, and no loop takes part. It applies what has come at once as one step over all
 // shards, as the taker of package shard, and passes the exact bytes on to the replicas of its own. Clients are answered in between.
 // When the server needs a copy of all keys, they are loaded beside the old ones, which are served until the new ones replace them in
-// one step. REPLICAOF changes the server's part in such a step too: see role.go and package masterlink.
+// one step. REPLICAOF changes the server's part in such a step too: see repl_role.go and package masterlink.
 //
 // # Transports
 //
@@ -78,7 +78,7 @@
 // # Messages and pauses
 //
 // Published messages and the feed of MONITOR reach a loop through its inbox, and the loop pushes them to its connections: see
-// publish.go, monitor.go and output.go. CLIENT PAUSE makes connections wait, never loops: see pause.go.
+// pubsub_publish.go, pubsub_monitor.go and conn_output.go. CLIENT PAUSE makes connections wait, never loops: see conn_pause.go.
 //
 // # Counters
 //
@@ -89,9 +89,9 @@
 //
 // Many clients send a whole pipeline before they read the first reply, so a client that does not read is still served, and its
 // replies are kept. When they exceed its share of the memory for such output, the server stops reading from it until it reads
-// again. Almost nothing is kept for a client that has yet to authenticate (unsent.go). A subscriber or monitor that falls too
+// again. Almost nothing is kept for a client that has yet to authenticate (conn_unsent.go). A subscriber or monitor that falls too
 // far behind is disconnected. So is any client whose unprocessed input or unread output passes the limits in the configuration,
-// and so are the clients that use the most memory if all clients together use too much (evict.go). A protocol error is answered
+// and so are the clients that use the most memory if all clients together use too much (mem_clients.go). A protocol error is answered
 // in Redis's words and ends the connection.
 //
 // # Shutdown

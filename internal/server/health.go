@@ -8,7 +8,7 @@ import (
 )
 
 // obstacles returns why a load balancer should send no clients now, or nothing if CL.THROTTLE is answered as configured. They follow
-// from the same state as the gates (gates.go), except that this also holds for a server that has no data yet and one that is about to
+// from the same state as the gates (call_gates.go), except that this also holds for a server that has no data yet and one that is about to
 // end. Any goroutine may ask.
 //
 // Of a cluster only what concerns this node counts. That slots lack an owner does not: no other node would answer better. Without

@@ -53,7 +53,7 @@ type roster struct {
 	conns        map[int64]*conn
 	connections  atomic.Int64      // assigned to the loop, including those on their way to it
 	clientMemory atomic.Int64      // bytes that they use: the sum of their memoryBytes
-	turns        connQueue         // wait for their turn: see turns.go
+	turns        connQueue         // wait for their turn: see loop_turns.go
 	heavy        connQueue         // and those whose turns are long
 	full         connSet           // have so much unsent output that they are not read
 	pushed       connQueue         // have unsolicited output that the loop has not yet tried to write
@@ -64,7 +64,7 @@ type roster struct {
 	survey       survey
 }
 
-// feeding is a loop's state for MONITOR and for published messages: see monitor.go and publish.go.
+// feeding is a loop's state for MONITOR and for published messages: see pubsub_monitor.go and pubsub_publish.go.
 type feeding struct {
 	monitored    bool // there are monitors, on any loop
 	monitors     connSet
@@ -74,7 +74,7 @@ type feeding struct {
 	events       notify.ShardEvents // hooks for events on the shard; whoever has the shard may change them: see package notify
 }
 
-// leading is a loop's state for replicas that follow the server: see feed.go, confirm.go and parting.go.
+// leading is a loop's state for replicas that follow the server: see repl_feed.go, repl_confirm.go and shutdown_parting.go.
 type leading struct {
 	replicas connSet     // connected to this loop
 	feeds    atomic.Bool // there are any
@@ -120,7 +120,7 @@ type routine struct {
 	evictedNs     int64 // checked whether to evict clients
 	readsUntilNs  int64 // a loop that stops takes no input after this
 
-	workedNs      int64       // had work: see rest.go
+	workedNs      int64       // had work: see loop_rest.go
 	waitedUntilNs int64       // when the last wait was to end
 	rests         atomic.Bool // waits for longer than a tick: tendShards tends the shard
 }

@@ -42,7 +42,7 @@ type Server struct {
 	lifetime
 	replicating
 
-	statusCell statusCell // the role, and how far a shutdown is: see driver.go
+	statusCell statusCell // the role, and how far a shutdown is: see server_driver.go
 
 	settings atomic.Pointer[Config] // read by config
 	setting  sync.Mutex             // held to change settings
@@ -68,10 +68,10 @@ type Server struct {
 	events       notify.Notifier
 	refusalLog   *refusallog.Log
 	monitors     atomic.Int64                // connections that monitor
-	unsentMemory atomic.Int64                // bytes of output that clients have not read: see unsent.go
+	unsentMemory atomic.Int64                // bytes of output that clients have not read: see conn_unsent.go
 	pause        atomic.Pointer[clientPause] // what CLIENT PAUSE has set; nil: nothing
 
-	bounds atomic.Pointer[process.MemoryBounds] // see memorylimit.go
+	bounds atomic.Pointer[process.MemoryBounds] // see mem_limit.go
 
 	stats     stats.Registry
 	memory    process.MemoryWatch

@@ -15,7 +15,7 @@ import (
 )
 
 // This file accepts the clients of standalone-port, and connects package relay to the server. None of
-// it needs a loop, so a node whose disk hangs still relays. standaloneconn.go has the master's part.
+// it needs a loop, so a node whose disk hangs still relays. standalone_conn.go has the master's part.
 
 // standalonePort has the port's connections. A master without the port still serves relayed ones.
 type standalonePort struct {

@@ -8,7 +8,7 @@ import (
 )
 
 // This file writes to connections: the replies to their commands, and pushed output, which is messages and the feed of MONITOR.
-// unsent.go deals with what the peer does not accept at once.
+// conn_unsent.go deals with what the peer does not accept at once.
 
 // pauseOutputBytes is how much output a connection may collect before it has to be written, and the next command waits for
 // that. So the replies to a pipeline of KEYS are never all in memory together.

@@ -15,7 +15,7 @@ import (
 // client may prevent that. Only tests use other times than usualStopTimes.
 type stopTimes struct {
 	// redirect is how long a node of a cluster goes on redirecting, at most, and redirectSilence how
-	// long it waits for the next call to redirect: see redirect.go.
+	// long it waits for the next call to redirect: see shutdown_redirect.go.
 	redirect, redirectSilence time.Duration
 	// lastReads is how long the loops go on reading from clients that keep sending.
 	lastReads time.Duration

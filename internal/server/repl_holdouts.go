@@ -104,7 +104,7 @@ func (s *Server) noteHoldout(r *replica) {
 
 // includes reports whether this server has all changes of a replica's keys.
 func (s *Server) includes(claim *replication.Claim) bool {
-	// A restarted master counts on from the offset up to which its files were complete: see rollback.go.
+	// A restarted master counts on from the offset up to which its files were complete: see repl_rollback.go.
 	isOfEarlierRun := claim.Origin == s.stream.Origin() && replication.IsTagged(claim.ID) && !s.isReplica()
 	isInFiles := isOfEarlierRun && claim.Offset > 0 && claim.Offset <= s.replicas.guard.loaded.Load()
 	return isInFiles || s.stream.Includes(claim.ID, claim.Offset)

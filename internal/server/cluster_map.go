@@ -17,7 +17,7 @@ import (
 )
 
 // This file makes the server a node of a cluster. Package topology keeps the map; the loops have a view of it, by which they decide whom
-// a key belongs to: see route.go.
+// a key belongs to: see cluster_route.go.
 
 // joinCluster opens the map, and shows it to the loops, which are not yet running.
 func (s *Server) joinCluster(c *Config) (err error) {

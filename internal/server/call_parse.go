@@ -18,7 +18,7 @@ import (
 //
 // A command that is not a call on one shard is executed here and now, in its turn. If the connection has earlier calls in the
 // batch, the command is held until they are answered. A command that may take long ends the connection's turn, and so do too
-// many such commands: others is their number. See turns.go.
+// many such commands: others is their number. See loop_turns.go.
 func (l *loop) parse(b *batch, c *conn, data []byte) (rest []byte, pending bool, others int) {
 	first, keys, stranger := len(b.calls), b.furtherKeys, c.mustAuthenticate()
 	short := l.takesShortCalls(c)

@@ -91,7 +91,7 @@ type batch struct {
 	position    shard.Position   // the log must be safe up to here before the replies leave, and perhaps replicas must have the stream
 	isFollowed  bool             // by another in the same pass, with which it may share a write to the AOF
 	hasDecided  bool             // it has had calls, a script, a transaction or any write
-	changes     []changeReply    // to changes, also by transactions and scripts: see changes.go
+	changes     []changeReply    // to changes, also by transactions and scripts: see call_changes.go
 	parkedNs    int64            // when the batch began to wait for replicas
 
 	preload      keyspace.Preload

@@ -40,7 +40,7 @@ type execution struct {
 	client         *conn            // the client whose command or script is running, except for calls of a batch
 	refusing       bool             // in a busyPass, where no shard may be used
 	mayExceed      bool             // maxmemory by evictionSlackBytes, for a script that asks for it or has begun to change keys
-	hasChanged     bool             // the command, transaction or script has made a change: see changes.go
+	hasChanged     bool             // the command, transaction or script has made a change: see call_changes.go
 	unweighedBytes int              // that scripts may have added since the last look at the memory in use: see fillsMemory
 	asked          bool             // ASKING came before the command, or the one that runs the script
 	looks          *cluster.Request // the command is on a slot that moves, so it depends on the keys that are here; nil: it does not
