@@ -3,7 +3,7 @@
 //
 // # The map is the state of a log
 //
-// A [Topology] changes by a [Change] only, and all nodes apply the same changes in the same order: package topology has them agreed on
+// A [Topology] changes by a [Change] only, and all nodes apply the same changes in the same order: package consensus has them agreed on
 // by a majority. So all nodes pass through the same maps, and no two of them ever disagree about what a map says, only about how far
 // they have got. In Redis each node has its own opinion, and the greater epoch wins; here epochs are kept for those who read them.
 //

@@ -14,7 +14,7 @@ import (
 // A node asks the leader for a lease again and again, and decides until it has had none for L, counted from when it ASKED. The leader has
 // nobody take over before W has passed since it RECEIVED the last request that it granted, and W is a little longer than L. So whatever
 // is late or lost, the lease has run out before. A new leader does not know what the one before has granted, so it waits for W first. An
-// old one that does not know yet that it was replaced must not grant: see package topology, which has it verified after each request.
+// old one that does not know yet that it was replaced must not grant: see package consensus, which has it verified after each request.
 //
 // Nodes may differ in L. So the map has each node's L, and no lease is granted that is longer than the map says.
 

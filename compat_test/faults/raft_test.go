@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/cellserver/cellserver/internal/topology/raftlog"
+	"github.com/cellserver/cellserver/internal/consensus/raftlog"
 )
 
 // This file finds the leader and the voters in the nodes' files, which works for every release.

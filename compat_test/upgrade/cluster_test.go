@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/consensus"
 	"github.com/cellserver/cellserver/internal/sys/vfs"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
-	"github.com/cellserver/cellserver/internal/topology"
 )
 
 // clusterArgs start a node whose role does not change at a restart or on a slow machine.
@@ -88,14 +88,14 @@ func moveToOwnPorts(t *testing.T, nodes []storedNode) {
 			return nil, errors.New("not open yet")
 		}
 		near, far := net.Pipe()
-		go member.(*topology.Member).Serve(far)
+		go member.(*consensus.Member).Serve(far)
 		return near, nil
 	}
-	var members []*topology.Member
+	var members []*consensus.Member
 	ports := map[string]int{}
 	for _, node := range nodes {
 		var asked atomic.Bool
-		member, err := topology.Open(topology.Options{
+		member, err := consensus.Open(consensus.Options{
 			Disk: vfs.OS{},
 			Path: filepath.Join(node.dir, "nodes.conf"),
 			Self: cluster.Node{Host: "127.0.0.1", Port: node.port},

@@ -10,18 +10,18 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/consensus"
 	"github.com/cellserver/cellserver/internal/server/clustercmd"
 	"github.com/cellserver/cellserver/internal/server/masterlink"
 	"github.com/cellserver/cellserver/internal/server/nodelist"
 	"github.com/cellserver/cellserver/internal/server/peer"
 	"github.com/cellserver/cellserver/internal/server/stats"
 	"github.com/cellserver/cellserver/internal/sys/longlock"
-	"github.com/cellserver/cellserver/internal/topology"
 )
 
 // clustering is the server's part as a node. Without cluster-enabled there is neither member nor view.
 type clustering struct {
-	member  *topology.Member
+	member  *consensus.Member
 	node    *clustercmd.Node             // the server as the CLUSTER commands see it
 	listed  *nodelist.List               // nil without cluster-nodes
 	view    atomic.Pointer[cluster.View] // what the loops go by. It changes within a step over all shards

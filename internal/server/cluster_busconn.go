@@ -1,6 +1,6 @@
 package server
 
-// enterBus hands a connection from another node to package topology. The other speaks again, so it has the reply to CLUSTER BUS; one that did
+// enterBus hands a connection from another node to package consensus. The other speaks again, so it has the reply to CLUSTER BUS; one that did
 // not wait for that is no node.
 func (l *loop) enterBus(c *conn) {
 	if c.pending || len(c.in) > 0 || c.unsentBytes() > 0 {

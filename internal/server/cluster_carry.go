@@ -7,15 +7,15 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/consensus"
 	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/rule/limitstate"
 	"github.com/cellserver/cellserver/internal/server/argv"
 	"github.com/cellserver/cellserver/internal/shard"
-	"github.com/cellserver/cellserver/internal/topology"
 	"github.com/cellserver/cellserver/keyspace"
 )
 
-// This file has what a server does for jobs that move slots: package topology calls it.
+// This file has what a server does for jobs that move slots: package consensus calls it.
 //
 // The owner of a batch of slots has all calls on them wait and copies their keys to the node that is to own them. When that does, the calls
 // are sent there. Until then the owner has everything, and can go on at any time.
@@ -29,7 +29,7 @@ const (
 )
 
 // carry has all calls on slots wait, and ships all their keys.
-func (s *Server) carry(slots []cluster.Range, ship func(keys []topology.Key, strings []topology.StringKey) error) error {
+func (s *Server) carry(slots []cluster.Range, ship func(keys []consensus.Key, strings []consensus.StringKey) error) error {
 	if s.store.IsLoading() {
 		return errLoading // the shards are still empty
 	}
@@ -47,8 +47,8 @@ func (s *Server) carry(slots []cluster.Range, ship func(keys []topology.Key, str
 		return err
 	}
 	held.closed.Store(true)
-	var keys []topology.Key
-	var strings []topology.StringKey
+	var keys []consensus.Key
+	var strings []consensus.StringKey
 	bytes := 0
 	for piece, err := range s.shards.InSlots(numbers, s.betweenPasses) {
 		if err != nil {
@@ -56,9 +56,9 @@ func (s *Server) carry(slots []cluster.Range, ship func(keys []topology.Key, str
 		}
 		for _, each := range piece {
 			if v := each.Value; v.IsTAT() {
-				keys = append(keys, topology.Key{Name: each.Key.Bytes, TATNanos: v.TATNanos})
+				keys = append(keys, consensus.Key{Name: each.Key.Bytes, TATNanos: v.TATNanos})
 			} else {
-				strings = append(strings, topology.StringKey{Name: each.Key.Bytes, Value: v.Bytes, ExpiryMillis: v.ExpiryMillis})
+				strings = append(strings, consensus.StringKey{Name: each.Key.Bytes, Value: v.Bytes, ExpiryMillis: v.ExpiryMillis})
 			}
 			if bytes += len(each.Key.Bytes) + len(each.Value.Bytes); len(keys)+len(strings) >= cargoKeys || bytes >= cargoBytes {
 				if err := ship(keys, strings); err != nil {
@@ -154,7 +154,7 @@ func (s *Server) awaitCopy() error {
 const errYields = argv.ReplyError("ERR The target is stopping for a replica that is to take over")
 
 // takeIn stores keys of slots that this node is to own.
-func (s *Server) takeIn(cargo *topology.Cargo) error {
+func (s *Server) takeIn(cargo *consensus.Cargo) error {
 	if s.view.Load().Index < cargo.Since {
 		s.showMap()
 	}
@@ -205,7 +205,7 @@ func (s *Server) takeIn(cargo *topology.Cargo) error {
 }
 
 // keysOf returns the keys of a cargo, or an error if this node cannot keep one of them.
-func (s *Server) keysOf(cargo *topology.Cargo) ([]shard.KeyValue, error) {
+func (s *Server) keysOf(cargo *consensus.Cargo) ([]shard.KeyValue, error) {
 	keys := make([]shard.KeyValue, 0, len(cargo.Keys)+len(cargo.Strings))
 	for _, each := range cargo.Keys {
 		keys = append(keys, shard.KeyValue{Key: s.shards.Key(0, each.Name), Value: engine.Value{TATNanos: each.TATNanos}})
@@ -214,9 +214,9 @@ func (s *Server) keysOf(cargo *topology.Cargo) ([]shard.KeyValue, error) {
 	for _, each := range cargo.Strings {
 		switch {
 		case len(each.Value) > engine.MaxStringBytes || len(each.Name) > keyspace.MaxKeyBytes:
-			return nil, fmt.Errorf("%w: key %.64q or its value is too long", topology.ErrStringsRefused, each.Name)
+			return nil, fmt.Errorf("%w: key %.64q or its value is too long", consensus.ErrStringsRefused, each.Name)
 		case limitsOnly && limitstate.KindOf(each.Value) == limitstate.None:
-			return nil, fmt.Errorf("%w: it has limits-only, and key %.64q is not a limit", topology.ErrStringsRefused, each.Name)
+			return nil, fmt.Errorf("%w: it has limits-only, and key %.64q is not a limit", consensus.ErrStringsRefused, each.Name)
 		}
 		value := engine.Value{Bytes: each.Value, ExpiryMillis: each.ExpiryMillis}
 		keys = append(keys, shard.KeyValue{Key: s.shards.Key(0, each.Name), Value: value})

@@ -7,16 +7,16 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
-	"github.com/cellserver/cellserver/internal/server/identity"
+	"github.com/cellserver/cellserver/internal/consensus"
 	"github.com/cellserver/cellserver/internal/server/lifecycle"
 	"github.com/cellserver/cellserver/internal/server/peer"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/internal/shard"
 	"github.com/cellserver/cellserver/internal/slot"
-	"github.com/cellserver/cellserver/internal/topology"
 	"github.com/cellserver/cellserver/resp"
 )
 
-// This file makes the server a node of a cluster. Package topology keeps the map; the loops have a view of it, by which they decide whom
+// This file makes the server a node of a cluster. Package consensus keeps the map; the loops have a view of it, by which they decide whom
 // a key belongs to: see cluster_route.go.
 
 // joinCluster opens the map, and shows it to the loops, which are not yet running.
@@ -26,11 +26,11 @@ func (s *Server) joinCluster(c *Config) (err error) {
 	}
 	s.learned = make(chan struct{}, 1)
 	s.startAtFiles(c)
-	s.member, err = topology.Open(topology.Options{
+	s.member, err = consensus.Open(consensus.Options{
 		Disk:  s.machine.disk,
 		Path:  c.Path(c.ClusterConfigFile),
 		Self:  selfInCluster(c),
-		NewID: identity.NewID,
+		NewID: serverid.NewID,
 		Learn: s.learn,
 		Dial: func(ctx context.Context, to *cluster.Node) (net.Conn, error) {
 			return peer.DialNode(ctx, s.machine.network, s.config(), to)
@@ -41,7 +41,7 @@ func (s *Server) joinCluster(c *Config) (err error) {
 		Yield:       s.yield,
 		Resume:      s.resume,
 		Succeed:     s.succeed,
-		Deliver:     func(m *topology.Message) { s.publish(plainChannel, m.Channel, m.Payload) },
+		Deliver:     func(m *consensus.Message) { s.publish(plainChannel, m.Channel, m.Payload) },
 		Vacates: func(slot int) bool {
 			s.showMap()
 			return s.vacates(slot)

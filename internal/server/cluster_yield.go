@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/consensus"
 	"github.com/cellserver/cellserver/internal/server/lifecycle"
-	"github.com/cellserver/cellserver/internal/topology"
 )
 
 // This file hands the part of a master over to a replica of the same cluster. The master has all clients wait and says how much there is in
@@ -62,7 +62,7 @@ func (s *Server) nodeTimeout() time.Duration {
 }
 
 // yield has all clients wait, and returns where the stream ends then.
-func (s *Server) yield(ctx context.Context) (end topology.Ending, err error) {
+func (s *Server) yield(ctx context.Context) (end consensus.Ending, err error) {
 	if err := s.request(lifecycle.PauseClients{}); err != nil {
 		return end, err
 	}
@@ -75,7 +75,7 @@ func (s *Server) yield(ctx context.Context) (end topology.Ending, err error) {
 	if err := s.request(lifecycle.ClientsPaused{}); err != nil {
 		return end, err
 	}
-	end = topology.Ending{Offset: s.streamedUntil(), History: s.stream.History().ID}
+	end = consensus.Ending{Offset: s.streamedUntil(), History: s.stream.History().ID}
 	s.wakeFeeders()
 	s.log.Notice("A replica takes over: clients wait")
 	return end, nil

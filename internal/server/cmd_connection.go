@@ -3,7 +3,7 @@ package server
 import (
 	"github.com/cellserver/cellserver/internal/acl"
 	"github.com/cellserver/cellserver/internal/server/argv"
-	"github.com/cellserver/cellserver/internal/server/identity"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -115,13 +115,13 @@ func hello(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	w.BulkString("server")
 	w.BulkString("redis")
 	w.BulkString("version")
-	w.BulkString(identity.RedisVersion)
+	w.BulkString(serverid.RedisVersion)
 	w.BulkString("proto")
 	w.Int(version)
 	w.BulkString("id")
 	w.Int(c.id)
 	w.BulkString("mode")
-	w.BulkString(identity.Mode(l.server.shownConfig(&c.session)))
+	w.BulkString(serverid.Mode(l.server.shownConfig(&c.session)))
 	w.BulkString("role")
 	w.BulkString(role)
 	w.BulkString("modules")
@@ -138,9 +138,9 @@ func writeModules(w *resp.Writer) {
 	w.Array(1)
 	w.Map(4)
 	w.BulkString("name")
-	w.BulkString(identity.ModuleName)
+	w.BulkString(serverid.ModuleName)
 	w.BulkString("ver")
-	w.Int(identity.ModuleVersion)
+	w.Int(serverid.ModuleVersion)
 	w.BulkString("path")
 	w.BulkString("")
 	w.BulkString("args")

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/internal/server/argv"
-	"github.com/cellserver/cellserver/internal/server/identity"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/internal/version"
 	"github.com/cellserver/cellserver/resp"
 )
@@ -19,7 +19,7 @@ func lolwut(_ *loop, _ *session, args [][]byte, w *resp.Writer) {
 			return
 		}
 	}
-	w.Verbatim("txt", drawBucket(rand.IntN)+fmt.Sprintf("cellserver ver. %s, as Redis ver. %s\n", version.Number, identity.RedisVersion))
+	w.Verbatim("txt", drawBucket(rand.IntN)+fmt.Sprintf("cellserver ver. %s, as Redis ver. %s\n", version.Number, serverid.RedisVersion))
 }
 
 // drawBucket draws a bucket's level over time: the bucket gains a token with every column, calls take some at random, and a

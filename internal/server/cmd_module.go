@@ -5,7 +5,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/server/argv"
-	"github.com/cellserver/cellserver/internal/server/identity"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -39,7 +39,7 @@ func moduleLoadEx(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 // moduleUnload answers MODULE UNLOAD name. It always fails, because the commands would stay.
 func moduleUnload(_ *loop, _ *conn, args [][]byte, w *resp.Writer) {
 	reason := "no such module with that name"
-	if strings.EqualFold(string(args[2]), identity.ModuleName) {
+	if strings.EqualFold(string(args[2]), serverid.ModuleName) {
 		reason = "redis-cell's commands are built in"
 	}
 	w.Error("ERR Error unloading module: " + reason)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/topology"
+	"github.com/cellserver/cellserver/internal/consensus"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -85,7 +85,7 @@ func publishTo(kind channelKind) func(*loop, *session, [][]byte, *resp.Writer) {
 
 // publishInCluster answers PUBLISH at a node of a cluster. The subscribers at all nodes get the message; only those at this one are counted.
 func (l *loop) publishInCluster(args [][]byte, w *resp.Writer) {
-	message := &topology.Message{Channel: bytes.Clone(args[1]), Payload: bytes.Clone(args[2])}
+	message := &consensus.Message{Channel: bytes.Clone(args[1]), Payload: bytes.Clone(args[2])}
 	if err := l.server.member.Publish(message); err != nil {
 		w.Error(err.Error())
 		return

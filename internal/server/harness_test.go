@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/consensus/boottime"
 	"github.com/cellserver/cellserver/internal/netio"
 	"github.com/cellserver/cellserver/internal/server/process"
 	"github.com/cellserver/cellserver/internal/sys/vfs"
 	"github.com/cellserver/cellserver/internal/testutil/respclient"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
-	"github.com/cellserver/cellserver/internal/topology/boottime"
 )
 
 // patience is how long a test waits for what must come.

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/consensus"
 	"github.com/cellserver/cellserver/internal/policy/describe"
 	"github.com/cellserver/cellserver/internal/server/health"
 	"github.com/cellserver/cellserver/internal/server/problem"
 	"github.com/cellserver/cellserver/internal/server/stats"
 	"github.com/cellserver/cellserver/internal/slot"
-	"github.com/cellserver/cellserver/internal/topology"
 )
 
 // This file describes the server to package health, and carries profiles between nodes. Package drift
@@ -66,7 +66,7 @@ func (s *Server) oldNodeProblems() []problem.Problem {
 	if len(old) > 1 {
 		text += ", and " + describe.Plural(int64(len(old)-1), "other old node")
 	}
-	return []problem.Problem{{Kind: "old_node", Text: text + ".", Remedy: topology.OldNodeRemedy, Page: "docs/operate/upgrading.md#skipping-releases"}}
+	return []problem.Problem{{Kind: "old_node", Text: text + ".", Remedy: consensus.OldNodeRemedy, Page: "docs/operate/upgrading.md#skipping-releases"}}
 }
 
 // problemKinds has what cellserver status finds in INFO, which it must be able to do for older releases

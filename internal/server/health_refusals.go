@@ -7,30 +7,30 @@ import (
 
 	"github.com/cellserver/cellserver/internal/acl"
 	"github.com/cellserver/cellserver/internal/command"
+	"github.com/cellserver/cellserver/internal/server/badclients"
 	"github.com/cellserver/cellserver/internal/server/keycmd"
-	"github.com/cellserver/cellserver/internal/server/refusals"
 )
 
-// This file tells package refusals of clients that cannot work, and logs the remedies. A line has no
+// This file tells package badclients of clients that cannot work, and logs the remedies. A line has no
 // key and no password, and quotes all text that a client has chosen.
 
 // maxLoggedNameBytes is more than any command's name has.
 const maxLoggedNameBytes = 40
 
 // noteRefusal counts a refusal, and logs it now and then. Only then does it call explain.
-func (c *conn) noteRefusal(reason refusals.Reason, name, user string, explain func() string) {
+func (c *conn) noteRefusal(reason badclients.Reason, name, user string, explain func() string) {
 	s := c.loop.server
 	if c.console { // which shows its errors
 		return
 	}
-	if s.refusals.Count(refusals.Refusal{Reason: reason, Command: name, User: user}, s.clock.Uptime()) {
+	if s.refusals.Count(badclients.Refusal{Reason: reason, Command: name, User: user}, s.clock.Uptime()) {
 		peer, _, _ := c.addresses()
 		s.log.Warning("Refused the client addr=%s name=%.64q lib-name=%.64q user=%.64q: %s.", peer, c.name, c.libName, user, explain())
 	}
 }
 
 func (c *conn) noteRefusedSelect(number []byte) {
-	c.noteRefusal(refusals.Database, "select", c.user.Name(), func() string {
+	c.noteRefusal(badclients.Database, "select", c.user.Name(), func() string {
 		remedy := fmt.Sprintf("Give it a database from 0 to %d", c.loop.server.config().Databases-1)
 		if c.loop.view != nil && !c.standalone {
 			remedy = "Connect it to standalone-port, or give it database 0"
@@ -53,7 +53,7 @@ func (c *conn) noteUnknownCommand(words [][]byte) {
 		return cmp.Or(keycmd.Advice(words[0]), "Correct its name, or send it to a Redis. See docs/reference/redis.md")
 	}
 	c.noteUnknownName(name, remedy)
-	c.noteRefusal(refusals.UnknownCommand, name, c.user.Name(), func() string {
+	c.noteRefusal(badclients.UnknownCommand, name, c.user.Name(), func() string {
 		return fmt.Sprintf("the command %q is unknown, and a limiter that needs it may limit nobody. %s", name, remedy())
 	})
 }
@@ -62,9 +62,9 @@ func (c *conn) noteDenial(cmd *operation, denial *acl.Denial) {
 	if cmd.Has(command.InCluster) && (c.loop.view == nil || c.standalone) {
 		return // the client asks whether this is a cluster, and any error says no
 	}
-	name, reason := cmd.fullName, refusals.Permission
+	name, reason := cmd.fullName, badclients.Permission
 	if name == "select" {
-		reason = refusals.Database
+		reason = badclients.Database
 	}
 	c.noteRefusal(reason, name, c.user.Name(), func() string {
 		if denial.Reason == acl.DeniedCommand {
@@ -77,7 +77,7 @@ func (c *conn) noteDenial(cmd *operation, denial *acl.Denial) {
 // noteMissingLogin ignores commands without keys, since health checks send those without a password.
 func (c *conn) noteMissingLogin(cmd *operation) {
 	if cmd.HasKeys() || cmd.Name == "select" {
-		c.noteRefusal(refusals.Login, "", "", func() string { return "it sends commands without logging in. Give it a password" })
+		c.noteRefusal(badclients.Login, "", "", func() string { return "it sends commands without logging in. Give it a password" })
 	}
 }
 
@@ -90,5 +90,5 @@ func (c *conn) noteFailedLogin(user string) {
 		remedy = "it sends a password, and the server has none. Remove the client's, or give the server the same"
 	}
 	c.noteLoginFailure(user, remedy)
-	c.noteRefusal(refusals.Login, "auth", user, func() string { return remedy })
+	c.noteRefusal(badclients.Login, "auth", user, func() string { return remedy })
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cellserver/cellserver/internal/server/refusals"
+	"github.com/cellserver/cellserver/internal/server/badclients"
 )
 
 func TestClientThatCannotWorkIsNoticed(t *testing.T) {
@@ -19,23 +19,23 @@ func TestClientThatCannotWorkIsNoticed(t *testing.T) {
 		for _, row := range []struct {
 			dial           func() *client
 			login, command string
-			reason         refusals.Reason
+			reason         badclients.Reason
 			logged         string // "": it is not counted either
 		}{
-			{n.dial, admin, "SELECT 1", refusals.Database, "Connect it to standalone-port"},
-			{n.dialPort, "AUTH web x", "SELECT 16", refusals.Database, "a database from 0 to 15"},
-			{n.dialPort, admin, "HSET hunter2 f v", refusals.UnknownCommand, "no hashes"},
-			{n.dialPort, admin, "CLIENT NEW hunter2", refusals.UnknownCommand, `"client|new"`},
-			{n.dialPort, admin, "a\x1bb", refusals.UnknownCommand, `"a\x1bb"`},
-			{n.dialPort, app, "EVAL redis.pcall('ZADD') 0", refusals.UnknownCommand, "no sorted sets"},
-			{n.dialPort, app, "ECHO hunter2", refusals.Permission, "add +echo"},
-			{n.dialPort, app, "SELECT 1", refusals.Database, "add +select"},
-			{n.dialPort, app, "GET hunter2", refusals.Permission, "add a pattern"},
-			{n.dialPort, app, "EVAL redis.pcall('INCR','a') 0", refusals.Permission, "add +incr"},
-			{n.dial, app, "CLUSTER SLOTS", refusals.Permission, "add +cluster|slots"},
-			{n.dialPort, "PING", "HELLO 3 AUTH app hunter2", refusals.Login, `user="app": its password is wrong`},
-			{n.dialPort, "PING", "AUTH hunter2 x", refusals.Login, "does not exist"},
-			{n.dialPort, "PING", "CL.THROTTLE hunter2 1 1 1", refusals.Login, "without logging in"},
+			{n.dial, admin, "SELECT 1", badclients.Database, "Connect it to standalone-port"},
+			{n.dialPort, "AUTH web x", "SELECT 16", badclients.Database, "a database from 0 to 15"},
+			{n.dialPort, admin, "HSET hunter2 f v", badclients.UnknownCommand, "no hashes"},
+			{n.dialPort, admin, "CLIENT NEW hunter2", badclients.UnknownCommand, `"client|new"`},
+			{n.dialPort, admin, "a\x1bb", badclients.UnknownCommand, `"a\x1bb"`},
+			{n.dialPort, app, "EVAL redis.pcall('ZADD') 0", badclients.UnknownCommand, "no sorted sets"},
+			{n.dialPort, app, "ECHO hunter2", badclients.Permission, "add +echo"},
+			{n.dialPort, app, "SELECT 1", badclients.Database, "add +select"},
+			{n.dialPort, app, "GET hunter2", badclients.Permission, "add a pattern"},
+			{n.dialPort, app, "EVAL redis.pcall('INCR','a') 0", badclients.Permission, "add +incr"},
+			{n.dial, app, "CLUSTER SLOTS", badclients.Permission, "add +cluster|slots"},
+			{n.dialPort, "PING", "HELLO 3 AUTH app hunter2", badclients.Login, `user="app": its password is wrong`},
+			{n.dialPort, "PING", "AUTH hunter2 x", badclients.Login, "does not exist"},
+			{n.dialPort, "PING", "CL.THROTTLE hunter2 1 1 1", badclients.Login, "without logging in"},
 			{n.dialPort, "PING", "hunter2", 0, ""},
 			{n.dialPort, "PING", "HELLO 3", 0, ""},
 			{n.dialPort, app, "CLUSTER SLOTS", 0, ""},

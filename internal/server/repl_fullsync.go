@@ -9,7 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/replication"
 	"github.com/cellserver/cellserver/internal/server/argv"
-	"github.com/cellserver/cellserver/internal/server/identity"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/internal/server/storage"
 	"github.com/cellserver/cellserver/persistence"
 )
@@ -121,7 +121,7 @@ func (t *transfer) begin() error {
 
 // stream sends the copy as it is encoded, between two equal marks, since its length is not known.
 func (t *transfer) stream() error {
-	mark := identity.NewID()
+	mark := serverid.NewID()
 	out := &payload{transfer: t, head: "$EOF:" + mark + "\r\n"}
 	if err := t.encode(out, t.server.betweenPasses); err != nil {
 		return err
@@ -168,7 +168,7 @@ func (t *transfer) keepingAlive(use storage.UsePiece) storage.UsePiece {
 func (t *transfer) encode(out io.Writer, use storage.UsePiece) error {
 	w := persistence.NewRDBWriter(out, persistence.RDBHeader{
 		ClockNanos: t.server.clock.Now(),
-		Version:    identity.RedisVersion,
+		Version:    serverid.RedisVersion,
 		ForReplica: true,
 		Stream:     t.place,
 		Revision:   t.server.stream.Revision(),

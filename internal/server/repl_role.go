@@ -5,8 +5,8 @@ import (
 
 	"github.com/cellserver/cellserver/internal/replication"
 	"github.com/cellserver/cellserver/internal/server/argv"
-	"github.com/cellserver/cellserver/internal/server/identity"
 	"github.com/cellserver/cellserver/internal/server/masterlink"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 )
 
 // This file makes the shards and the replication stream fit the role that package lifecycle has chosen.
@@ -64,7 +64,7 @@ func (s *Server) becomeMaster() {
 	}
 	s.follower.Promote()
 	s.maxmemory.warmUp.reset()
-	s.stream.Branch(identity.NewID()) // others that have followed the old master can go on with this one
+	s.stream.Branch(serverid.NewID()) // others that have followed the old master can go on with this one
 	s.connectStream(s.replicas.isOn.Load())
 	if s.stream.LeftOut() {
 		s.stream.SetLeftOut(false)
@@ -116,7 +116,7 @@ func (s *Server) stopStream() (stopped bool) {
 
 // restartStream begins another history. What the stream misses while it is off must not seem to be part of the old one.
 func (s *Server) restartStream() {
-	s.stream.Restart(replication.History{ID: identity.NewID(), Offset: s.stream.Offset()})
+	s.stream.Restart(replication.History{ID: serverid.NewID(), Offset: s.stream.Offset()})
 }
 
 // rememberMaster changes replicaof, for CONFIG GET and CONFIG REWRITE.

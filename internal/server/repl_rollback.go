@@ -5,7 +5,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/replication"
 	"github.com/cellserver/cellserver/internal/server/argv"
-	"github.com/cellserver/cellserver/internal/server/identity"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/persistence"
 )
 
@@ -110,7 +110,7 @@ func (s *Server) snapshotPlace() persistence.StreamPlace {
 		return place
 	case s.member == nil && place.Offset > 0:
 		// The keys may include changes that no replica gets. An unknown ID rules out a partial resync.
-		return persistence.StreamPlace{ID: identity.NewID(), Offset: place.Offset}
+		return persistence.StreamPlace{ID: serverid.NewID(), Offset: place.Offset}
 	}
 	return persistence.StreamPlace{}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/cellserver/cellserver/internal/netio"
 	"github.com/cellserver/cellserver/internal/replication"
 	"github.com/cellserver/cellserver/internal/script"
+	"github.com/cellserver/cellserver/internal/server/badclients"
 	"github.com/cellserver/cellserver/internal/server/clock"
 	"github.com/cellserver/cellserver/internal/server/durability"
 	"github.com/cellserver/cellserver/internal/server/health"
@@ -25,11 +26,10 @@ import (
 	"github.com/cellserver/cellserver/internal/server/policycmd"
 	"github.com/cellserver/cellserver/internal/server/process"
 	"github.com/cellserver/cellserver/internal/server/refusallog"
-	"github.com/cellserver/cellserver/internal/server/refusals"
-	"github.com/cellserver/cellserver/internal/server/rejected"
 	"github.com/cellserver/cellserver/internal/server/sockmem"
 	"github.com/cellserver/cellserver/internal/server/stats"
 	"github.com/cellserver/cellserver/internal/server/storage"
+	"github.com/cellserver/cellserver/internal/server/testerrors"
 	"github.com/cellserver/cellserver/internal/shard"
 )
 
@@ -80,7 +80,7 @@ type Server struct {
 	durability    durability.Watch
 	progress      progress
 	health        health.Watch
-	rejectedCalls rejected.Replies // only with test-mode
+	rejectedCalls testerrors.Replies // only with test-mode
 }
 
 // An entrance is where clients connect.
@@ -93,7 +93,7 @@ type entrance struct {
 	acceptor     *netio.Acceptor
 	standalone   standalonePort
 	resting      listen.RestLog
-	refusals     refusals.Watch
+	refusals     badclients.Watch
 	acceptFailed error // read when the loops have ended
 	nextID       atomic.Int64
 	clientIDs    clientIDs

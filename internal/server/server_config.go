@@ -5,8 +5,8 @@ import (
 	"strconv"
 
 	"github.com/cellserver/cellserver/internal/config"
-	"github.com/cellserver/cellserver/internal/server/identity"
 	"github.com/cellserver/cellserver/internal/server/peer"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/internal/version"
 )
 
@@ -16,8 +16,8 @@ type Config = config.Config
 // VersionLine returns the text of --version. It follows redis-server's line, since many tools read the version from it. Some
 // take the first number with dots, so our own version comes last.
 func VersionLine() string {
-	revision, dirty, id := identity.Build()
-	return fmt.Sprintf("Redis server v=%s sha=%s:%d malloc=go bits=%d build=%x cellserver=%s", identity.RedisVersion, revision, dirty, strconv.IntSize, id, version.Number)
+	revision, dirty, id := serverid.Build()
+	return fmt.Sprintf("Redis server v=%s sha=%s:%d malloc=go bits=%d build=%x cellserver=%s", serverid.RedisVersion, revision, dirty, strconv.IntSize, id, version.Number)
 }
 
 // Ping asks the server that a configuration starts on this machine whether it is well: nil means that it serves. It takes the cheapest

@@ -11,7 +11,6 @@ import (
 	"github.com/cellserver/cellserver/internal/server/cmdinfo"
 	"github.com/cellserver/cellserver/internal/server/drift"
 	"github.com/cellserver/cellserver/internal/server/health"
-	"github.com/cellserver/cellserver/internal/server/identity"
 	"github.com/cellserver/cellserver/internal/server/keycmd"
 	"github.com/cellserver/cellserver/internal/server/lifecycle"
 	"github.com/cellserver/cellserver/internal/server/linger"
@@ -23,6 +22,7 @@ import (
 	"github.com/cellserver/cellserver/internal/server/policycmd"
 	"github.com/cellserver/cellserver/internal/server/process"
 	"github.com/cellserver/cellserver/internal/server/refusallog"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/internal/server/stats"
 )
 
@@ -54,8 +54,8 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 		scripts:  script.New(script.Options{}),
 		pubsub:   newPubsub(),
 		replicating: replicating{
-			runID:  identity.NewID(),
-			stream: replication.NewStream(replication.History{ID: identity.NewID()}, config.ReplBacklogSize),
+			runID:  serverid.NewID(),
+			stream: replication.NewStream(replication.History{ID: serverid.NewID()}, config.ReplBacklogSize),
 		},
 	}
 	s.clock.Start(m.clockError)

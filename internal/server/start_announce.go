@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/internal/server/durability"
-	"github.com/cellserver/cellserver/internal/server/identity"
 	"github.com/cellserver/cellserver/internal/server/process"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/internal/sys/cgroup"
 	"github.com/cellserver/cellserver/internal/version"
 )
@@ -21,9 +21,9 @@ import (
 
 // tellStart begins the log with which program this is and which configuration it uses.
 func (s *Server) tellStart(config *Config) {
-	revision, dirty, _ := identity.Build()
+	revision, dirty, _ := serverid.Build()
 	s.log.Warning("cellserver %s, Redis version=%s, bits=%d, commit=%s, modified=%d, pid=%d, just started",
-		version.Number, identity.RedisVersion, strconv.IntSize, revision, dirty, os.Getpid())
+		version.Number, serverid.RedisVersion, strconv.IntSize, revision, dirty, os.Getpid())
 	if len(config.Origins) == 0 {
 		s.log.Warning("Warning: no config file specified, using the default config. In order to specify a config file use cellserver /path/to/redis.conf")
 	} else {
@@ -44,7 +44,7 @@ func (s *Server) tellInitialized() {
 	if port == 0 {
 		port = config.TLSPort
 	}
-	s.log.Notice("Running mode=%s, port=%d.", identity.Mode(s.config()), port)
+	s.log.Notice("Running mode=%s, port=%d.", serverid.Mode(s.config()), port)
 	s.log.Notice("Persistence: %s", persistenceOf(config))
 	s.log.Notice("Limits: %s", valuesOf(config, "maxclients", "maxmemory", "maxmemory-policy", "timeout"))
 	s.warnOfExposure()

@@ -4,16 +4,16 @@ import (
 	"context"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/consensus"
 	"github.com/cellserver/cellserver/internal/replication"
 	"github.com/cellserver/cellserver/internal/server/network"
 	"github.com/cellserver/cellserver/internal/shard"
-	"github.com/cellserver/cellserver/internal/topology"
 	"github.com/cellserver/cellserver/resp"
 )
 
 // A Node is what the commands use of a server in cluster mode.
 type Node struct {
-	Member  *topology.Member
+	Member  *consensus.Member
 	Shards  *shard.Set
 	Stream  *replication.Stream
 	Network network.Network
@@ -28,7 +28,7 @@ type Node struct {
 	// ShowMap has the loops go by the latest map.
 	ShowMap func()
 	// CatchUp waits until this replica has all changes of its master.
-	CatchUp func(ctx context.Context, end topology.Ending) error
+	CatchUp func(ctx context.Context, end consensus.Ending) error
 	// Flush deletes all keys.
 	Flush func()
 	// CheckOtherDatabases returns an error if the node has keys that need it to own all slots.

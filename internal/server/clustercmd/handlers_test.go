@@ -11,11 +11,11 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/command"
+	"github.com/cellserver/cellserver/internal/consensus"
 	"github.com/cellserver/cellserver/internal/server/network"
 	"github.com/cellserver/cellserver/internal/server/unittest"
 	"github.com/cellserver/cellserver/internal/shard"
 	"github.com/cellserver/cellserver/internal/sys/vfs/vfstest"
-	"github.com/cellserver/cellserver/internal/topology"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -38,7 +38,7 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	disk, id := vfstest.NewDisk(1), self
-	member, err := topology.Open(topology.Options{
+	member, err := consensus.Open(consensus.Options{
 		Disk: disk, Path: "nodes.conf", Self: cluster.Node{Host: "127.0.0.1", Port: 7000, TLSPort: 8000},
 		NewID: func() string {
 			defer func() { id = strings.Repeat("c", 40) }()
@@ -66,7 +66,7 @@ func newFixture(t *testing.T) *fixture {
 		Flush:     func() { f.waitForShards("Flush") },
 
 		CheckOtherDatabases: func() error { return nil },
-		CatchUp:             func(context.Context, topology.Ending) error { f.waitForShards("CatchUp"); return nil },
+		CatchUp:             func(context.Context, consensus.Ending) error { f.waitForShards("CatchUp"); return nil },
 	}
 	return f
 }

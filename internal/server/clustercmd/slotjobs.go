@@ -8,7 +8,7 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/server/argv"
-	"github.com/cellserver/cellserver/internal/server/identity"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -119,7 +119,7 @@ func parseSlotMigration(current *cluster.Topology, self string, words [][]byte) 
 	case id == self:
 		return job, nil, argv.ReplyError("ERR Target node can not be this node.")
 	}
-	return cluster.Job{ID: identity.NewID(), From: self, To: id, Slots: ranges}, words[2:], nil
+	return cluster.Job{ID: serverid.NewID(), From: self, To: id, Slots: ranges}, words[2:], nil
 }
 
 // isCString compares a word with a keyword as Valkey does, up to the first zero byte. valkey-cli 9.1
@@ -286,7 +286,7 @@ func (c Call) importSlots(args [][]byte, w *resp.Writer) {
 		w.Error(err.Error())
 		return
 	}
-	job := cluster.Job{ID: identity.NewID(), From: from.ID, To: self, Slots: slots}
+	job := cluster.Job{ID: serverid.NewID(), From: from.ID, To: self, Slots: slots}
 	c.changeMapAs(args, w, cluster.Change{Action: cluster.Begin, Jobs: []cluster.Job{job}}, func(w *resp.Writer) { w.BulkString(job.ID) })
 }
 

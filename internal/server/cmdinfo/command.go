@@ -7,7 +7,7 @@ import (
 	"github.com/cellserver/cellserver/internal/command"
 	"github.com/cellserver/cellserver/internal/glob"
 	"github.com/cellserver/cellserver/internal/server/argv"
-	"github.com/cellserver/cellserver/internal/server/identity"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -260,7 +260,7 @@ func commandList(table *command.Table, args [][]byte, w *resp.Writer) {
 	switch {
 	case len(args) == 2:
 	case len(args) == 5 && argv.Is(args[2], "FILTERBY") && argv.Is(args[3], "MODULE"):
-		matching = func(c *command.Command) bool { return string(args[4]) == identity.ModuleName && c.Has(command.Module) }
+		matching = func(c *command.Command) bool { return string(args[4]) == serverid.ModuleName && c.Has(command.Module) }
 	case len(args) == 5 && argv.Is(args[2], "FILTERBY") && argv.Is(args[3], "ACLCAT"):
 		category := strings.ToLower(string(args[4]))
 		matching = func(c *command.Command) bool { return slices.Contains(c.CategoryNames(), category) }

@@ -13,9 +13,9 @@ import (
 
 	"github.com/cellserver/cellserver/internal/command"
 	"github.com/cellserver/cellserver/internal/server/clock"
-	"github.com/cellserver/cellserver/internal/server/identity"
 	"github.com/cellserver/cellserver/internal/server/nodelist"
 	"github.com/cellserver/cellserver/internal/server/process"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/internal/server/stats"
 	"github.com/cellserver/cellserver/internal/version"
 )
@@ -65,12 +65,12 @@ func excess(a, b uint64) int64 { return int64(a) - int64(b) }
 func infoServer(s *Source, _ *stats.Totals, b *strings.Builder) {
 	executable, _ := os.Executable() // empty if unknown
 	uptime := int64(s.Clock.Uptime().Seconds())
-	revision, dirty, buildID := identity.Build()
-	line(b, "redis_version", identity.RedisVersion)
+	revision, dirty, buildID := serverid.Build()
+	line(b, "redis_version", serverid.RedisVersion)
 	line(b, "redis_git_sha1", revision)
 	line(b, "redis_git_dirty", dirty)
 	line(b, "redis_build_id", fmt.Sprintf("%x", buildID))
-	line(b, "redis_mode", identity.Mode(s.Config()))
+	line(b, "redis_mode", serverid.Mode(s.Config()))
 	line(b, "cellserver_version", version.Number)
 	line(b, "os", runtime.GOOS+" "+runtime.GOARCH)
 	line(b, "arch_bits", strconv.IntSize)
@@ -234,7 +234,7 @@ func infoCPU(_ *Source, _ *stats.Totals, b *strings.Builder) {
 }
 
 func infoModules(_ *Source, _ *stats.Totals, b *strings.Builder) {
-	fmt.Fprintf(b, "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n", identity.ModuleName, identity.ModuleVersion)
+	fmt.Fprintf(b, "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n", serverid.ModuleName, serverid.ModuleVersion)
 }
 
 func infoCommandStats(_ *Source, t *stats.Totals, b *strings.Builder) {

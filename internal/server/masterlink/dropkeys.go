@@ -3,7 +3,7 @@ package masterlink
 import (
 	"github.com/cellserver/cellserver/internal/replication"
 	"github.com/cellserver/cellserver/internal/replication/revision"
-	"github.com/cellserver/cellserver/internal/server/identity"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/internal/shard"
 )
 
@@ -33,7 +33,7 @@ func (f *Follower) DropKeys(k *Link, endReads func() error) error {
 	if !f.InStep(k, func(int64) {
 		f.keysDropped.Store(true)
 		k.downSinceNs.Store(-1)
-		f.Stream.Restart(replication.History{ID: identity.NewID()})
+		f.Stream.Restart(replication.History{ID: serverid.NewID()})
 		f.Stream.SetRevision(revision.Revision{})
 		f.Play(false)
 	}) {

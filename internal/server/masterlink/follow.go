@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/consensus"
 	"github.com/cellserver/cellserver/internal/replication"
-	"github.com/cellserver/cellserver/internal/server/identity"
 	"github.com/cellserver/cellserver/internal/server/process"
-	"github.com/cellserver/cellserver/internal/topology"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/persistence"
 )
 
@@ -298,7 +298,7 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 	}
 	history := replication.History{ID: answer.ID, Offset: answer.Offset}
 	if answer.ID == "" {
-		history.ID = identity.NewID()
+		history.ID = serverid.NewID()
 	}
 	f.Clock.HearMaster(max(found.ClockNanos-data.PutBackNanos, heard.nanos+int64(f.Clock.Uptime()-heard.at)))
 	warning := (&persistence.Loaded{Found: found}).Warning()
@@ -401,7 +401,7 @@ func (f *Follower) dialMaster(k *Link) (*masterConn, error) {
 const catchUpLook = time.Millisecond
 
 // CatchUp waits until this replica has all changes of its master. What it has of another history, however much that is, does not count.
-func (f *Follower) CatchUp(ctx context.Context, end topology.Ending) error {
+func (f *Follower) CatchUp(ctx context.Context, end consensus.Ending) error {
 	for !f.Stream.Has(end.History, end.Offset) || !f.isComplete() {
 		select {
 		case <-time.After(catchUpLook):

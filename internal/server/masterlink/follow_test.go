@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/consensus"
 	"github.com/cellserver/cellserver/internal/replication"
-	"github.com/cellserver/cellserver/internal/server/identity"
-	"github.com/cellserver/cellserver/internal/topology"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/persistence"
 )
 
@@ -28,11 +28,11 @@ func TestBackoff(t *testing.T) {
 // TestCatchUp: a replica has not caught up with its master by having more of another history, nor while its keys are not of one moment.
 func TestCatchUp(t *testing.T) {
 	t.Parallel()
-	f := New(Options{Stream: replication.NewStream(replication.History{ID: identity.NewID()}, 1<<20)})
-	end := topology.Ending{History: f.Stream.History().ID, Offset: f.Stream.Offset()}
-	another := topology.Ending{History: "another", Offset: end.Offset}
+	f := New(Options{Stream: replication.NewStream(replication.History{ID: serverid.NewID()}, 1<<20)})
+	end := consensus.Ending{History: f.Stream.History().ID, Offset: f.Stream.Offset()}
+	another := consensus.Ending{History: "another", Offset: end.Offset}
 	for _, row := range []struct {
-		end        topology.Ending
+		end        consensus.Ending
 		completeAt int64
 		caughtUp   bool
 	}{{end, end.Offset, true}, {another, end.Offset, false}, {end, end.Offset + 1, false}} {

@@ -11,11 +11,11 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/command"
 	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/server/badclients"
 	"github.com/cellserver/cellserver/internal/server/clock"
 	"github.com/cellserver/cellserver/internal/server/info"
 	"github.com/cellserver/cellserver/internal/server/logging"
 	"github.com/cellserver/cellserver/internal/server/observe"
-	"github.com/cellserver/cellserver/internal/server/refusals"
 	"github.com/cellserver/cellserver/internal/server/relay"
 	"github.com/cellserver/cellserver/internal/server/storage"
 )
@@ -32,7 +32,7 @@ type State struct {
 	BudgetsAtRisk  bool // see package durability
 	Stalls         int64
 	EventsLost     int64
-	Refusals       refusals.Counts
+	Refusals       badclients.Counts
 	Problems       []string // their kinds
 
 	View        *cluster.View // by which the loops go; nil outside a cluster, where the rest has no meaning

@@ -11,11 +11,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/cellserver/cellserver/internal/command"
+	"github.com/cellserver/cellserver/internal/server/badclients"
 	"github.com/cellserver/cellserver/internal/server/clock"
 	"github.com/cellserver/cellserver/internal/server/info"
 	"github.com/cellserver/cellserver/internal/server/observe"
 	"github.com/cellserver/cellserver/internal/server/problem"
-	"github.com/cellserver/cellserver/internal/server/refusals"
 	"github.com/cellserver/cellserver/internal/server/stats"
 	"github.com/cellserver/cellserver/internal/version"
 )
@@ -175,7 +175,7 @@ var clientMetrics = []metricRow{
 	}},
 	{"cellserver_commands_refused_total", "Commands of misconfigured clients, by reason: database, unknown_command, permission or login.", counter, "reason", func(s *scrape, _ *stats.Totals, tell tell) {
 		for reason, count := range s.state.Refusals {
-			tell(float64(count), refusals.Reason(reason).String())
+			tell(float64(count), badclients.Reason(reason).String())
 		}
 	}},
 	{"cellserver_connections_closed_total", "Connections that were closed to protect other clients, by the directive that caused it.", counter, "reason", func(_ *scrape, t *stats.Totals, tell tell) {

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/consensus"
 	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/server/argv"
 	"github.com/cellserver/cellserver/internal/server/peer"
-	"github.com/cellserver/cellserver/internal/topology"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/resp"
 )
@@ -166,7 +166,7 @@ func (g *Migrator) dialTarget(m *Migration) (*targetConn, error) {
 
 // dialError returns MIGRATE's reply for a connection that could not be set up.
 func dialError(err error) error {
-	if errors.Is(err, topology.ErrWrongNode) {
+	if errors.Is(err, consensus.ErrWrongNode) {
 		return argv.ReplyError("ERR The target is not the other end of the slot's move: " + err.Error())
 	}
 	if refused := peer.AnsweredError(""); errors.As(err, &refused) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cluster"
-	"github.com/cellserver/cellserver/internal/topology"
+	"github.com/cellserver/cellserver/internal/consensus"
 )
 
 // TestConnectionsAreReused: but not for another database, other credentials or another node.
@@ -97,8 +97,8 @@ func TestTargetFails(t *testing.T) {
 
 func TestDialFails(t *testing.T) {
 	for err, reply := range map[error]string{
-		errors.New("refused"): "IOERR error or timeout connecting to the client",
-		topology.ErrWrongNode: "ERR The target is not the other end of the slot's move: " + topology.ErrWrongNode.Error(),
+		errors.New("refused"):  "IOERR error or timeout connecting to the client",
+		consensus.ErrWrongNode: "ERR The target is not the other end of the slot's move: " + consensus.ErrWrongNode.Error(),
 	} {
 		inBubble(t, err.Error(), func(t *testing.T) {
 			s := newSource(t, viewOf(t, "a", "b"), "foo")

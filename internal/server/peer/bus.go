@@ -13,10 +13,10 @@ import (
 )
 
 // This file connects this node to others of its cluster. It comes to another's port like a client, authenticates, and says CLUSTER BUS. From
-// then on the connection is package topology's, and its loop has nothing to do with it any more: a loop that nobody else needs can rest, and one
+// then on the connection is package consensus's, and its loop has nothing to do with it any more: a loop that nobody else needs can rest, and one
 // that is busy keeps no node waiting. So there is one port, with one set of rules for who may come.
 
-// DialNode connects to the bus of another node. Package topology chooses the address, and checks who answers.
+// DialNode connects to the bus of another node. Package consensus chooses the address, and checks who answers.
 func DialNode(ctx context.Context, over network.Network, c *config.Config, to *cluster.Node) (net.Conn, error) {
 	port := strconv.Itoa(to.PortFor(c.TLSCluster))
 	conn, err := DialServer(ctx, over, c, net.JoinHostPort(to.Host, port), c.TLSCluster)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/server/clock"
-	"github.com/cellserver/cellserver/internal/server/identity"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/internal/sys/vfs"
 	"github.com/cellserver/cellserver/persistence"
 )
@@ -97,7 +97,7 @@ func (s *Store) warnOfFailingAOF(cause error) {
 }
 
 func (s *Store) logHeader() persistence.RDBHeader {
-	return persistence.RDBHeader{ClockNanos: s.Clock.Now(), Version: identity.RedisVersion, AOFBase: true}
+	return persistence.RDBHeader{ClockNanos: s.Clock.Now(), Version: serverid.RedisVersion, AOFBase: true}
 }
 
 // KeepLog does the log's timed work until the loops have ended.

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cellserver/cellserver/internal/replication/revision"
-	"github.com/cellserver/cellserver/internal/server/identity"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/internal/sys/longlock"
 	"github.com/cellserver/cellserver/persistence"
 )
@@ -70,7 +70,7 @@ func (s *Store) writeDiverged(path string) error {
 // writeAside writes a snapshot that no start loads.
 func (s *Store) writeAside(path string) error {
 	file, err := persistence.NewSnapshot(s.Disk, path, persistence.RDBHeader{
-		ClockNanos: s.Clock.Now(), Version: identity.RedisVersion, Revision: s.Stream.Revision(), Origin: s.Stream.Origin(),
+		ClockNanos: s.Clock.Now(), Version: serverid.RedisVersion, Revision: s.Stream.Revision(), Origin: s.Stream.Origin(),
 	})
 	if err != nil {
 		return err

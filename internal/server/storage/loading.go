@@ -11,8 +11,8 @@ import (
 	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/replication"
 	"github.com/cellserver/cellserver/internal/server/cmdinfo"
-	"github.com/cellserver/cellserver/internal/server/identity"
 	"github.com/cellserver/cellserver/internal/server/process"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/internal/shard"
 	"github.com/cellserver/cellserver/persistence"
 )
@@ -115,7 +115,7 @@ func (l *load) run() (*persistence.Log, error) {
 		l.resume(&found.Found)
 	}
 	if s := l.store; l.config.ReplicaOf == "" && !s.Config().ClusterEnabled { // see rollback.go in package server
-		s.Stream.Restart(replication.History{ID: identity.NewID(), Offset: found.Stream.Offset})
+		s.Stream.Restart(replication.History{ID: serverid.NewID(), Offset: found.Stream.Offset})
 		s.WatchRollback(found.Stream.Offset)
 	}
 	l.store.loading.isRead.Store(true)

@@ -13,8 +13,8 @@ import (
 	"github.com/cellserver/cellserver/internal/replication/revision"
 	"github.com/cellserver/cellserver/internal/server/argv"
 	"github.com/cellserver/cellserver/internal/server/clock"
-	"github.com/cellserver/cellserver/internal/server/identity"
 	"github.com/cellserver/cellserver/internal/server/process"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/internal/sys/vfs"
 	"github.com/cellserver/cellserver/persistence"
 )
@@ -170,7 +170,7 @@ func (p *Snapshots) write(changes uint64, use UsePiece) error {
 		return err
 	}
 	defer release()
-	header := persistence.RDBHeader{ClockNanos: p.store.Clock.Now(), Version: identity.RedisVersion, AOF: p.store.markOfAOF(config)}
+	header := persistence.RDBHeader{ClockNanos: p.store.Clock.Now(), Version: serverid.RedisVersion, AOF: p.store.markOfAOF(config)}
 	var swaps, edits uint64
 	var shadow *persistence.Shadow
 	if err := use(0, func() {
@@ -196,7 +196,7 @@ func (p *Snapshots) write(changes uint64, use UsePiece) error {
 	if shadow.Edits() != edits {
 		// The keys may include a Redis's INCR that a partial resync would bring again. An unknown ID
 		// rules that out.
-		file.ReplaceHistory(identity.NewID())
+		file.ReplaceHistory(serverid.NewID())
 	}
 	if err = file.Finish(); err == nil {
 		p.savedOffset.Store(header.Stream.Offset)
