@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cellserver/cellserver/internal/acl"
+	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/netio"
 	"github.com/cellserver/cellserver/internal/replication"
 	"github.com/cellserver/cellserver/internal/script"
@@ -32,6 +33,9 @@ import (
 	"github.com/cellserver/cellserver/internal/server/testerrors"
 	"github.com/cellserver/cellserver/internal/shard"
 )
+
+// Config is the configuration that a server starts with and that CONFIG SET changes.
+type Config = config.Config
 
 // ErrServerClosed is what Serve returns after Shutdown.
 var ErrServerClosed = errors.New("server: closed")

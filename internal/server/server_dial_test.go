@@ -47,11 +47,11 @@ func TestClientCertificateOnEveryConnection(t *testing.T) {
 
 	onlyTLS := target.config().Clone()
 	onlyTLS.Port = 0
-	if err := Ping(onlyTLS, ""); err != nil {
+	if err := peer.Ping(onlyTLS, ""); err != nil {
 		t.Error("ping:", err)
 	}
 	onlyTLS.TLS.ClientCertFile = ""
-	if err := Ping(onlyTLS, ""); err == nil {
+	if err := peer.Ping(onlyTLS, ""); err == nil {
 		t.Error("the server's certificate is accepted from a client, so this test shows nothing")
 	}
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
-	"github.com/cellserver/cellserver/internal/server"
+	"github.com/cellserver/cellserver/internal/server/serverid"
 )
 
 // A Table has all commands of the program.
@@ -55,6 +55,6 @@ func (t *Table) Run(args []string, streams cli.Streams) error {
 }
 
 func printVersion(call *cli.Call) error {
-	_, err := fmt.Fprintln(call.Out, server.VersionLine())
+	_, err := fmt.Fprintln(call.Out, serverid.VersionLine())
 	return err
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/container"
 	"github.com/cellserver/cellserver/internal/config"
-	"github.com/cellserver/cellserver/internal/server"
+	"github.com/cellserver/cellserver/internal/server/peer"
 )
 
 // Command is cellserver ping.
@@ -37,7 +37,7 @@ func ping(call *cli.Call) error {
 	if err := settings.Load(args, call.In); err != nil {
 		return err
 	}
-	return reportPing(call, server.Ping(&settings, cmp.Or(os.Getenv("REDISCLI_AUTH"), settings.RequirePass)))
+	return reportPing(call, peer.Ping(&settings, cmp.Or(os.Getenv("REDISCLI_AUTH"), settings.RequirePass)))
 }
 
 func reportPing(call *cli.Call, err error) error {
@@ -56,12 +56,12 @@ func pingInImage() error {
 		return err
 	}
 	if container.WasRefusedLately() {
-		return server.Ping(&settings, "")
+		return peer.Ping(&settings, "")
 	}
-	err = server.Ping(&settings, cmp.Or(os.Getenv("REDISCLI_AUTH"), settings.RequirePass))
+	err = peer.Ping(&settings, cmp.Or(os.Getenv("REDISCLI_AUTH"), settings.RequirePass))
 	if err != nil && (strings.HasPrefix(err.Error(), "AUTH: WRONGPASS ") || strings.HasPrefix(err.Error(), "AUTH: ERR ")) {
 		container.RecordRefusal()
-		return server.Ping(&settings, "")
+		return peer.Ping(&settings, "")
 	}
 	return err
 }

@@ -3,10 +3,13 @@ package serverid
 import (
 	"crypto/rand"
 	"encoding/hex"
+	"fmt"
 	"hash/fnv"
 	"runtime/debug"
+	"strconv"
 
 	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/version"
 )
 
 // RedisVersion is the version of Redis whose behaviour the server follows; clients and tools read
@@ -38,6 +41,13 @@ func Build() (revision string, dirty int, id uint64) {
 	sum := fnv.New64a()
 	_, _ = sum.Write([]byte(info.String())) // never fails
 	return revision, dirty, sum.Sum64()
+}
+
+// VersionLine returns the text of --version. It follows redis-server's line, since many tools read the version from it. Some
+// take the first number with dots, so our own version comes last.
+func VersionLine() string {
+	revision, dirty, id := Build()
+	return fmt.Sprintf("Redis server v=%s sha=%s:%d malloc=go bits=%d build=%x cellserver=%s", RedisVersion, revision, dirty, strconv.IntSize, id, version.Number)
 }
 
 // NewID returns an id such as Redis's servers and histories have: 40 hexadecimal digits.
