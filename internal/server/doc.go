@@ -1,7 +1,11 @@
 // Package server serves the keyspace to Redis clients. It has the event loops, the connections and the
 // commands that share their state, and it decides the order in which things happen. What needs
-// neither a loop nor a connection is in the packages in internal/server, none of which imports this
-// one. What a limiter answers, how keys are kept and how files are written is decided further below.
+// neither a loop nor a connection is in the packages in the subfolders, none of which imports this
+// one. Each of them owns its state and declares what it needs, which server_wiring.go supplies.
+// What a limiter answers, how keys are kept and how files are written is decided further below.
+//
+// The rest stays in one package, because any interface through it would have to include most of a loop.
+// The first word of a file's name is its subject.
 //
 // docs/dev/glossary.md explains this package's own words, such as bustle and parting.
 //
