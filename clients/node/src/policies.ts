@@ -26,7 +26,6 @@ const BAN_MS = 11
 const TRIPLE = 12
 
 export type Reply = [status: number, decisive: number, retryAfterMs: number, limits: LimitReply[]]
-const OVER_LIMIT = 1
 const BLOCKED = 2
 
 /**
