@@ -14,7 +14,7 @@ import (
 // for gh, docker and .ci/dist print their arguments.
 const copyOfRepository = `
 here=$PWD
-(cd "$0" && cp -r --no-preserve=mode --parents -t "$here" .ci *.md docs deploy internal/{version,oldrelease} \
+(cd "$0" && cp -r --no-preserve=mode --parents -t "$here" .ci *.md docs deploy internal/{version,testutil/oldrelease} \
 	package.json clients/node/package*.json clients/python/src/cellserver/__init__.py)
 chmod +x .ci/*
 sed -i -E '/^\| [0-9.]+ \|/d' CONTRIBUTING.md

@@ -321,12 +321,19 @@ func TestConsoleFindsTheNode(t *testing.T) {
 			t.Errorf("%s: %s, want %s", body, got, want)
 		}
 	}
+	expectUsage := func(at *testServer, user, want string) {
+		t.Helper()
+		body := fmt.Sprintf(`{"User":%q,"Password":%[1]q,"ID":"acme"}`, user)
+		if got := askWebAs(t, at, "localhost", "POST", "/customer", body); !strings.Contains(got, want) {
+			t.Errorf("%s: %s, want %s", body, got, want)
+		}
+	}
 	if nodes[0].hooks.View().Owner(acme) != nodes[0].hooks.View().Self {
 		first, second, nodes[0], nodes[1] = second, first, nodes[1], nodes[0]
 	}
 	for _, s := range nodes {
 		first.run("CL.CHARGE acme tokens 7")
-		expect(s, "", `"CL.USAGE","acme","tokens"`, `"used":7`)
+		expectUsage(s, "", `"used":7`)
 		expect(s, "", `"CL.RESET","acme"`, `{"reply":1}`)
 	}
 
@@ -334,7 +341,7 @@ func TestConsoleFindsTheNode(t *testing.T) {
 	expect(nodes[1], "ann", `"CL.ASSIGN","acme","BLOCK"`, "which does not know this user and password")
 	first.expect("ACL SETUSER ann on >ann ~* +cl.usage", "OK")
 	expect(nodes[1], "ann", `"CL.ASSIGN","acme","BLOCK"`, "NOPERM")
-	expect(nodes[1], "ann", `"CL.USAGE","acme"`, `"blocked":0`)
+	expectUsage(nodes[1], "ann", `"blocked":0`)
 
 	ids := idsOf(nodes)
 	second.expect(fmt.Sprintf("CLUSTER SETSLOT %d IMPORTING %s", acme, ids[0]), "OK")
@@ -345,7 +352,7 @@ func TestConsoleFindsTheNode(t *testing.T) {
 			return move.Migrating
 		})
 		expect(s, "", `"CL.ASSIGN","acme","BLOCK"`, `{"reply":"OK"}`)
-		expect(s, "", `"CL.USAGE","acme"`, `"blocked":1`)
+		expectUsage(s, "", `"blocked":1`)
 	}
 	second.expect("DBSIZE", "1")
 }
