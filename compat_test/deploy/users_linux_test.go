@@ -202,7 +202,7 @@ func (s userStore) useConsole(t *testing.T) {
 	command("CL.USAGE "+id, `"pro"`)
 	command("CL.POLICY LIST", `"tokens"`)
 	command("CL.TOP", `"reply":[`)
-	command("CL.INSPECT "+id+" 0 1 3600", `"reply":[`)
+	post("/standing", fields{"Name": id, "Limit": "0 1 3600"}, `"The next call is refused"`)
 	post("/customer", fields{"ID": id}, `"verdict"`)
 	post("/key", fields{"Name": id}, `"kind":"timestamp"`)
 	post("/ranking", fields{"By": "DENIED"}, `{`)

@@ -1,5 +1,5 @@
-// Package verdict says whether a caller's next call through a policy passes, and why not.
+// Package verdict says whether the next call of a caller or on a key passes, and why not.
 //
-// cellserver usage and the console both show its sentences, so they cannot disagree. It judges a reply of
-// CL.USAGE and the ranking of refusals, and sends no command itself.
+// cellserver usage and the console both show its sentences, so they cannot disagree. It judges the replies
+// of CL.USAGE and CL.INSPECT and the ranking of refusals, and sends no command itself.
 package verdict

@@ -62,6 +62,7 @@ func (p *Port) serveConsole(mux *http.ServeMux) {
 	mux.Handle("POST /change", posted(p, p.change))
 	mux.Handle("POST /customer", posted(p, p.findCustomer))
 	mux.Handle("POST /key", posted(p, p.findKey))
+	mux.Handle("POST /standing", posted(p, p.judgeKey))
 	mux.Handle("POST /ranking", posted(p, p.rankAll))
 }
 
@@ -80,18 +81,16 @@ func (p *Port) answerNodes(w http.ResponseWriter, r *http.Request) {
 type consoleRequest struct {
 	sessionOptions
 	Words  []string
-	Quoted bool   // keys are written as describe.Name does, in Words and in the answer's Keys
-	Follow bool   // in a cluster, run the command at the node that has its key
-	Limit  string // for CL.INSPECT, in place of the words after the key: see describe.InspectArguments
+	Quoted bool // keys are written as describe.Name does, in Words and in the answer's Keys
+	Follow bool // in a cluster, run the command at the node that has its key
 }
 
 // A consoleAnswer has the reply or the error.
 type consoleAnswer struct {
 	Reply any                  `json:"reply"`
 	Error string               `json:"error,omitempty"`
-	Code  string               `json:"code,omitempty"`  // of a signInError
-	Keys  []describe.RankedKey `json:"keys,omitempty"`  // of CL.TOP, if the request has Quoted
-	Limit string               `json:"limit,omitempty"` // the request's, as it was understood
+	Code  string               `json:"code,omitempty"` // of a signInError
+	Keys  []describe.RankedKey `json:"keys,omitempty"` // of CL.TOP, if the request has Quoted
 }
 
 // check refuses a command that the console does not run.
@@ -147,13 +146,6 @@ func (p *Port) run(s *consoleSession, request consoleRequest) (answer consoleAns
 	}
 	if err := refuseDoubtfulOverride(words); err != nil {
 		return answer, err
-	}
-	if words[0] == "CL.INSPECT" && request.Limit != "" {
-		var arguments []string
-		if arguments, answer.Limit, err = describe.InspectArguments(request.Limit); err != nil {
-			return answer, err
-		}
-		words = append(words, arguments...)
 	}
 	answer.Reply, err = s.client.do(words...)
 	if err != nil && request.Follow {

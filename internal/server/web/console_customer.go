@@ -3,7 +3,6 @@ package web
 import (
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,15 +18,6 @@ type customerRequest struct {
 	ID        string   // as describe.Name writes it
 	WithPlans []string // words such as api:pro, for the policies that are shown as calls with a plan would find them
 	IsReplica bool     // of a master outside a cluster, so this server has no refusals
-}
-
-// A pageVerdict is the banner above a customer.
-type pageVerdict struct {
-	Tone  string `json:"tone"` // good, warn, bad or plain
-	Title string `json:"title"`
-	// Each line consists of strings, which the page shows as text, and Unix milliseconds, which it writes as
-	// dates in the browser's time zone.
-	Lines [][]any `json:"lines"`
 }
 
 func (p *Port) findCustomer(s *consoleSession, r customerRequest) (usage object, err error) {
@@ -106,27 +96,10 @@ func (p *Port) refusalsAt(s *consoleSession, name string) (ranking []describe.Ra
 	return ranking, ""
 }
 
-// dateMark stands around the Unix milliseconds in a sentence. No name there can contain it: a policy's has no
-// control characters, and describe.Name escapes those of a key.
-const dateMark = "\x00"
-
 // judge returns the verdict of cellserver usage in the page's wording.
 func judge(c *verdict.Caller, whyUnranked string, now time.Time) pageVerdict {
-	c.Judge(verdict.Wording{Now: now, Caller: "customer", OpenQuote: "“", CloseQuote: "”", Moment: func(at time.Time) string {
-		return dateMark + strconv.FormatInt(at.UnixMilli(), 10) + dateMark
-	}})
-	v := pageVerdict{Tone: toneOf(c), Title: c.Title, Lines: [][]any{}}
-	for _, reason := range c.Reasons {
-		var line []any
-		for i, part := range strings.Split(reason, dateMark) {
-			if millis, err := strconv.ParseInt(part, 10, 64); i%2 == 1 && err == nil {
-				line = append(line, millis)
-			} else {
-				line = append(line, part)
-			}
-		}
-		v.Lines = append(v.Lines, line)
-	}
+	c.Judge(pageWording(now))
+	v := forPage(c.Verdict, toneOf(c))
 	if refusalsMatter := c.NextCall == verdict.Passes && c.Exempt == 0; refusalsMatter && whyUnranked != "" {
 		v.Lines = append(v.Lines, []any{"Recent refusals are not shown, because " + whyUnranked + "."})
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/acl"
 	"github.com/cellserver/cellserver/internal/policy/describe"
+	"github.com/cellserver/cellserver/internal/policy/verdict"
 )
 
 // This file finds out what a key holds without knowing its limit. It tries CL.INSPECT with each
@@ -29,13 +30,8 @@ type keyState struct {
 	Refusals     int64    `json:"refusals,omitempty"` // its score in the ranking
 	Needs        []string `json:"needs,omitempty"`    // permissions with which more would be known
 
-	RefusedBy *rankedLimit `json:"refused_by,omitempty"`
-}
-
-// A rankedLimit is the limit that has last refused a key.
-type rankedLimit struct {
-	Arguments []string `json:"arguments"` // of CL.INSPECT
-	Text      string   `json:"text"`
+	RefusedBy     *verdict.KeyLimit `json:"refused_by,omitempty"`  // the limit of the last refused call
+	MaxWaitMillis int64             `json:"max_wait_ms,omitempty"` // of that call, if it was CL.SCHEDULE
 }
 
 // readKey describes a key of the session's database.

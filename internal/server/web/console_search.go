@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/policy/describe"
 	"github.com/cellserver/cellserver/internal/policy/policykey"
+	"github.com/cellserver/cellserver/internal/policy/verdict"
 )
 
 // This file answers the search for a key. It looks up the exact name and reads the ranking of
@@ -54,9 +55,9 @@ func (p *Port) findKey(s *consoleSession, r keyRequest) (answer keyAnswer, err e
 		for _, ranked := range p.refusedKeys(s, key, &answer) {
 			ranked.DB = db
 			if ranked.Name == answer.Name {
-				state.Refusals = *ranked.Score
+				state.Refusals, state.MaxWaitMillis = *ranked.Score, ranked.MaxWaitMillis
 				if arguments, text, err := describe.InspectRankedRule(ranked.Rule); err == nil {
-					state.RefusedBy = &rankedLimit{arguments, text}
+					state.RefusedBy = &verdict.KeyLimit{Arguments: arguments, Text: text}
 				}
 			} else if strings.Contains(strings.ToLower(ranked.Name), strings.ToLower(answer.Name)) &&
 				ranked.Customer == "" && ranked.Hashed == "" {

@@ -94,8 +94,6 @@ func TestConsoleCommands(t *testing.T) {
 			`["CL.TOP"]`, `{"reply":["cl:{a}:p:l:w"],"keys":[{"name":"cl:{a}:p:l:w","inexact":"masked"}]}`},
 		{"a cut key that has the whole identity", "", "no", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"*1\r\n+cl:{a}:p:l:" + long},
 			`["CL.TOP"]`, `{"reply":["cl:{a}:p:l:` + long + `"],"keys":[{"name":"cl:{a}:p:l:` + long[11:] + `","inexact":"cut","customer":"a"}]}`},
-		{"a rule for a key", "", "no", `{"Limit":"3/1m","Words":["CL.INSPECT","k"]}`, []string{"*0"},
-			`["CL.INSPECT" "k" "2" "3" "60"]`, `{"reply":[],"limit":"3 per minute"}`},
 		{"a rule with a warning", "", "no", `{"Quoted":true,"Words":["CL.ASSIGN","a","limit","p","l","\"1000/1M\""]}`, nil, "",
 			`{"reply":null,"error":` + strconv.Quote(notation.Warning("1000/1M")) + `}`},
 		{"MOVED without Follow", "", "no", `{"Words":["DEL","k"]}`, []string{"-MOVED 1 127.0.0.1:1"},

@@ -62,7 +62,7 @@ func run(call *cli.Call) error {
 		if err != nil {
 			return fmt.Errorf("--limit: %w", err)
 		}
-		given = &keyLimit{arguments, text, "that you gave"}
+		given = &keyLimit{verdict.KeyLimit{Arguments: arguments, Text: text}, "that you gave"}
 	}
 	session, err := remote.NewSession(call)
 	if err != nil {

@@ -3,7 +3,7 @@
 import { block, changeBillingDay, changePlan, endTemporary, erase, liftBan, remove, reset, unblock } from "./actions.js";
 import { fragmentOf } from "./address.js";
 import { button, el, name } from "./dom.js";
-import { assignmentEnd, assignmentText, billingDay, exact, moment, plural, until, wait } from "./format.js";
+import { assignmentEnd, assignmentText, billingDay, exact, moment, plural, until, wait, verdictLine } from "./format.js";
 import { mayRaise, raise } from "./raise.js";
 
 const tag = (text, tone = "") => el("span", { class: "tag " + tone }, text);
@@ -28,7 +28,7 @@ export function summary(customer) {
         action(customer, "Reset all usage", () => reset(customer)),
         customer.blocked ? action(customer, "Unblock", () => unblock(customer)) : action(customer, "Block", () => block(customer)))),
     el("div", { id: "verdict", class: "banner " + tone }, el("b", {}, title),
-      lines.map((parts) => el("p", {}, parts.map((part) => (typeof part === "number" ? moment(part) : part)).join(""))),
+      lines.map((parts) => el("p", {}, verdictLine(parts))),
       customer.trimmed && el("p", {}, "This ID begins or ends with a space. ",
         button(["Find ", name(customer.trimmed)], () => customer.find(customer.trimmed), { class: "link" }))),
     warned.length > 0 && el("div", { id: "assignment-warnings", class: "banner warn" },

@@ -1,8 +1,8 @@
 // Reading and resetting a key, whose limit only its callers know.
-import { ask, fields, post } from "./api.js";
+import { ask, post } from "./api.js";
 import { openDialog } from "./dialog.js";
 import { $, el, name, onSubmit, show, showFacts } from "./dom.js";
-import { exact } from "./format.js";
+import { exact, verdictLine } from "./format.js";
 import { keySummary, kinds } from "./key-view.js";
 import { server } from "./server.js";
 
@@ -14,14 +14,9 @@ export async function readKey({ id, db: preferred, keyDB, limit }) {
   const answer = { found: [], similar: [], ...(await post("key", { Name: id, DB: keyDB ?? preferred }, "CL.INSPECT")) };
   const { found } = answer, db = keyDB ?? (found.find(({ kind }) => kind !== "none") ?? found[0])?.db;
   answer.state = found.find((state) => state.db === db) ?? { kind: "none", db };
-  if (limit) {
-    answer.check = await ask(["CL.INSPECT", id], { DB: db, Limit: limit })
-      .then((inspected) => ({ limit, understood: inspected.limit, standing: fields(inspected.reply) }), (error) => ({ limit, error }));
-  } else if (answer.state.refused_by && !answer.of_policies) {
-    const { arguments: words, text } = answer.state.refused_by;
-    answer.check = await ask(["CL.INSPECT", id, ...words], { DB: db })
-      .then(({ reply }) => ({ understood: text, standing: fields(reply) }), () => undefined); // the form then asks for the limit
-  }
+  const judge = () => post("standing", { Name: id, DB: db, State: answer.state, Limit: limit }, "CL.INSPECT").then((standing) => ({ limit, standing }));
+  if (limit) answer.check = await judge().catch((error) => ({ limit, error }));
+  else if (answer.state.refused_by && !answer.of_policies) answer.check = await judge().catch(() => undefined); // the form then asks for the limit
   return answer;
 }
 
@@ -43,19 +38,19 @@ const roughly = (time) => time?.replace(/\.\d+/, "").replace(/([hm])(?=\d)/g, "$
 
 function showCheck() {
   // A late answer must not appear beside another limit.
-  const { understood, standing, error } = key?.check && key.check.limit === search.limit ? key.check : {};
+  const { standing, error } = key?.check && key.check.limit === search.limit ? key.check : {};
   const isRanked = standing && search.limit === undefined;
   show($("limit-label"), isRanked ? "If your application now sends another limit, enter it."
     : "A key does not store its limit, so enter the limit that your application sends.");
-  const passes = standing?.remaining > 0;
   show($("key-note"),
     error && el("p", { class: "bad" }, error.code === "WRONGTYPE" ? "This limit is of another algorithm than the key." : error.message),
-    standing && el("div", { class: passes ? "banner good" : "banner bad" }, el("b", {}, passes ? "The next call passes" : "The next call is refused"),
-      el("p", {}, `This assumes a cost of 1 and the limit that ${isRanked ? "last refused this key" : "you entered"}: ${understood}.`)));
+    standing && el("div", { class: "banner " + standing.verdict.tone }, el("b", {}, standing.verdict.title),
+      standing.verdict.lines.map((line) => el("p", {}, verdictLine(line))),
+      el("p", {}, `This assumes a cost of 1 and the limit that ${isRanked ? "last refused this key" : "you entered"}: ${standing.rule}.`)));
   showFacts($("standing"), !standing ? [] : [
-    ["Used", `${exact(standing.limit - standing.remaining + standing.owed)} of ${exact(standing.limit)}`],
-    ["One more is free in", roughly(standing.next_token_in)],
-    ["All are free in", roughly(standing.full_in)],
+    ["Used", `${exact(standing.used)} of ${exact(standing.limit)}`],
+    ["One more is free in", roughly(standing.inspected.next_token_in)],
+    ["All are free in", roughly(standing.inspected.full_in)],
   ]);
 }
 

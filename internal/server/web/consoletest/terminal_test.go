@@ -55,3 +55,26 @@ func TestTerminalAgreesWithConsole(t *testing.T) {
 		})
 	}
 }
+
+// TestTerminalAgreesWithConsoleOnKeys: both judge a key by the limit that last refused it.
+func TestTerminalAgreesWithConsoleOnKeys(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	s := startServer(t, withMetrics(t))
+	c, p := dial(t, s), openConsole(t, s)
+	for _, row := range []struct{ key, commands, title, reason string }{
+		{"spent", "CL.THROTTLE @ 0 1 3600; CL.THROTTLE @ 0 1 3600", "The next call is refused", "Calls pass again in "},
+		{"large", "CL.THROTTLE @ 4 1 3600; CL.THROTTLE @ 4 1 3600 5", "The next call passes", ""},
+		{"queued", "CL.THROTTLE @ 4 1 3600 5; CL.SCHEDULE @ 4 1 3600 5 5000000", "The next call books a turn", "That turn comes in "},
+	} {
+		for command := range strings.SplitSeq(strings.ReplaceAll(row.commands, "@", row.key), "; ") {
+			c.run(command)
+		}
+		out, err := testenv.Command(testenv.Program(t, "cellserver"), "usage", row.key, "--url", "redis://"+address(s)).Output()
+		if err != nil || !strings.Contains(string(out), row.title) || !strings.Contains(string(out), row.reason) {
+			t.Errorf("%s: %v, %s", row.key, err, out)
+		}
+		p.find(row.key)
+		p.shows("key-note", row.title, row.reason)
+	}
+}
