@@ -100,10 +100,11 @@
 //
 // # Shutdown
 //
-// Package lifecycle decides the order of these steps:
+// Package lifecycle decides the order of these steps. After SIGTERM, a node with cluster-nodes first waits
+// until the cluster can do without it.
 //
-//  1. The skipped calls go to the AOF, and a snapshot is taken if there are save points. Calls wait. If
-//     this fails, the server keeps running, unless another server has its keys.
+//  1. The skipped calls go to the AOF. If there are save points and no complete AOF, a snapshot is taken.
+//     Calls wait. If this fails, the server keeps running, unless another server has its keys.
 //  2. In a cluster, a master hands its slots to a replica, within 2 s. Calls wait.
 //  3. The leader hands its role to another node, within 4 s.
 //  4. Meanwhile the old master answers MOVED, for up to 3 s, until no call has come for 1 s, or for 0.1
@@ -111,7 +112,7 @@
 //  5. The server stops accepting, answers the calls that have arrived, and closes its side of each
 //     connection. It waits up to 1 s, until each client has closed too or has been silent for 0.25 s.
 //  6. A master waits up to shutdown-timeout for its replicas to confirm the last changes.
-//  7. The calls that were decided since step 1 are saved.
+//  7. The calls that were decided since step 1 are saved. If there are save points, a last snapshot is taken.
 //
 // # Memory of connections
 //

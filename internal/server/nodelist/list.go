@@ -23,7 +23,7 @@ const (
 	logInterval = 5 * time.Second
 )
 
-// A Member keeps a node's map of its cluster, as topology.Member does.
+// A Member keeps a node's map of its cluster, as consensus.Member does.
 type Member interface {
 	Map() (current *cluster.Topology, self string)
 	Meet(host string, port int) error

@@ -22,6 +22,8 @@
 // A change and the comparison of the caller's assignments with what the dialog showed are one
 // transaction. Without the rights for that, or while the caller's slot moves, they are two round trips.
 //
+// The verdict on a caller or a key comes from package verdict, as in cellserver usage.
+//
 // The search never scans. It finds a key's algorithm by trying each one, so INFO errorstats counts some
 // WRONGTYPE errors that are no failed decisions.
 //
