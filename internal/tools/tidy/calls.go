@@ -66,8 +66,8 @@ func checkPurity(t *tree, report report) {
 // panic.
 func checkOutput(t *tree, report report) {
 	for file := range t.programFiles() {
-		isCommand := sameRoot(file.folder, "cmd")
-		mayPrint := isCommand || sameRoot(file.folder, "bench") || sameRoot(file.folder, "compat_test")
+		isCommand := isBelow(file.folder, "cmd")
+		mayPrint := isCommand || isBelow(file.folder, "bench") || isBelow(file.folder, "compat_test")
 		for use, from := range file.selections() {
 			if from == "fmt" && strings.HasPrefix(use.Sel.Name, "Print") && !mayPrint {
 				report(t.at(use.Pos()), "only commands print: return the text, or write to an io.Writer")

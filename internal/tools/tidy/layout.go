@@ -1,9 +1,6 @@
 package tidy
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // checkLinking keeps the server out of the library and cellgate, through however many imports. Their
 // test support may link it.
@@ -48,11 +45,4 @@ func checkFoldersExist(t *tree, named folders, report report) {
 			report(folder, "house.go names this folder, which does not exist")
 		}
 	}
-}
-
-// sameRoot reports whether two folders are in the same top-level folder.
-func sameRoot(a, b string) bool {
-	a, _, _ = strings.Cut(a, "/")
-	b, _, _ = strings.Cut(b, "/")
-	return a == b
 }
