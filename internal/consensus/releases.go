@@ -106,7 +106,7 @@ func (m *Member) askRelease(ctx context.Context, l *link, peer *greeting) error 
 // the other connections that the peer has got before that was known.
 func (m *Member) checkRelease(conn *knownConn, peer *greeting) error {
 	release, id := m.releases.of(peer), peer.Node.ID
-	if release == "" || !isBefore(release, version.Previous) {
+	if !version.IsTooOld(release) {
 		m.releases.accept(id)
 		return nil
 	}
@@ -148,13 +148,3 @@ func (r *releases) refusedSince(since time.Duration) []OldNode {
 
 // OldNodes returns the nodes that this one has refused lately.
 func (m *Member) OldNodes() []OldNode { return m.releases.refusedSince(bootTime() - refusalLasts) }
-
-// isBefore compares the three numbers with which two releases begin.
-func isBefore(release, other string) bool {
-	numbers := func(text string) []int {
-		n := make([]int, 3)
-		_, _ = fmt.Sscanf(text, "%d.%d.%d", &n[0], &n[1], &n[2]) // what is no number counts as 0
-		return n
-	}
-	return slices.Compare(numbers(release), numbers(other)) < 0
-}

@@ -10,13 +10,14 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
+	"github.com/cellserver/cellserver/internal/version"
 	"github.com/cellserver/cellserver/resp"
 )
 
 // Info has the fields of a reply to INFO.
 type Info map[string]string
 
-// TooOld is the [Code] for a server before 1.0.0, whose replies lack fields that the commands rely on.
+// TooOld is the [Code] for a server before the previous release, whose replies lack fields that the commands rely on.
 const TooOld = "TOOOLD"
 
 // Info reads a node's usual sections and its health. It refuses a server that no command can report on.
@@ -33,13 +34,13 @@ func checkInfo(text string) (Info, error) {
 	for name, value := range info {
 		info[name] = term.Safe(value)
 	}
-	switch version := info["cellserver_version"]; {
+	switch release := info["cellserver_version"]; {
 	case info["redis_mode"] == "sentinel":
 		return nil, &ReplyError{"ERR", "it is a Sentinel, so add ?master_set=NAME to the URL"}
 	case info["role"] == "":
 		return nil, &ReplyError{"ERR", "its reply to INFO has no role"}
-	case strings.HasPrefix(version, "0."):
-		return nil, &ReplyError{TooOld, "it runs cellserver " + version + ", and this command needs 1.0.0 or later"}
+	case version.IsTooOld(release):
+		return nil, &ReplyError{TooOld, "it runs cellserver " + release + ", and this command needs " + version.Previous + " or later"}
 	}
 	return info, nil
 }
