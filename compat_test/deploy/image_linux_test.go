@@ -174,7 +174,7 @@ func TestShippedFilesBoundMemory(t *testing.T) {
 			if got["appendonly"] == "yes" {
 				want -= 16 << 20
 			}
-			if got["maxmemory"] != fmt.Sprint(want) || got["maxmemory-policy"] != "volatile-ttl" {
+			if got["maxmemory"] != fmt.Sprint(want) || got["maxmemory-policy"] != "volatile-short" {
 				t.Errorf("maxmemory %s with %s, want %d", got["maxmemory"], got["maxmemory-policy"], want)
 			}
 		})

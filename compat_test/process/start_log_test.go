@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
+	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 	"github.com/cellserver/cellserver/internal/version"
 )
@@ -91,7 +92,8 @@ func TestStartIsTold(t *testing.T) {
 		fmt.Sprintf(" # Configuration loaded from %s and the command line\n", conf),
 		fmt.Sprintf(" * Running mode=standalone, port=%d.\n", port),
 		fmt.Sprintf(" * Persistence: dir=%s, dbfilename=dump.rdb, save=\"3600 1\", appendonly=yes, appenddirname=appendonlydir, appendfsync=everysec\n", folder),
-		" * Limits: maxclients=10000, maxmemory=0, maxmemory-policy=noeviction, timeout=0\n",
+		" * Limits: maxclients=10000, maxmemory=",
+		fmt.Sprintf(", maxmemory-policy=%s, timeout=0\n", config.Default().MaxMemoryPolicy),
 		" # Server initialized\n",
 		" * DB loaded from the append only file: 1 keys (1 entries read, 0 CL.THROTTLE calls applied, 0 expired entries left out) in ",
 		fmt.Sprintf(" * cellserver %s serves tcp 127.0.0.1:%d, tls 127.0.0.1:%d, unix %s (shards: 1)\n", version.Number, port, tlsPort, socket),

@@ -248,7 +248,7 @@ func configRewrite(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {
 	}
 	written, users, err := s.users().ForRewrite(current, s.passwords.HasGiven)
 	if err == nil {
-		err = process.WithoutDefaultMaxMemory(written, s.bounds.Load().Limit.OfGroup).Rewrite(users)
+		err = process.WithoutDefaultMaxMemory(written).Rewrite(users)
 	}
 	if err != nil {
 		s.log.Warning("CONFIG REWRITE failed: %v", err)

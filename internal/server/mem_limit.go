@@ -8,7 +8,7 @@ import (
 )
 
 // This file derives the default of maxmemory and the bounds of clients and scripts from the
-// container's memory limit, which can change while the server runs.
+// machine's memory, or from the container's memory limit, which can change while the server runs.
 
 const (
 	// limitEvery is how often a busy server reads its limit. A flood adds a few MB in that time.
@@ -19,9 +19,12 @@ const (
 
 // boundMemory sets the default of maxmemory, and the bounds for scripts and clients.
 func (s *Server) boundMemory(c *Config, limit cgroup.MemoryLimit) {
-	if limit.OfGroup && process.DefaultMaxMemory(c, limit.Bytes) {
-		s.log.Notice("maxmemory is %d bytes of the container's %d, with maxmemory-policy %s. Both can be configured.",
-			c.MaxMemoryBytes, limit.Bytes, c.MaxMemoryPolicy)
+	if process.DefaultMaxMemory(c, limit.Bytes) {
+		owner := "machine"
+		if limit.OfGroup {
+			owner = "container"
+		}
+		s.log.Notice("maxmemory is not configured, so it is %d bytes of the %s's %d.", c.MaxMemoryBytes, owner, limit.Bytes)
 	}
 	if 0 < c.MaxMemoryBytes && c.MaxMemoryBytes < 1<<20 {
 		s.log.Warning("WARNING: You specified a maxmemory value that is less than 1MB (current value is %d bytes). Are you sure this is "+
@@ -31,7 +34,7 @@ func (s *Server) boundMemory(c *Config, limit cgroup.MemoryLimit) {
 		s.log.Warning("maxmemory is %d bytes, but the container has only %d, so the kernel may kill the server. Lower maxmemory.",
 			c.MaxMemoryBytes, limit.Bytes)
 	}
-	bounds := process.BoundsUnder(limit, c.MaxMemoryBytes)
+	bounds := process.BoundsUnder(limit, c)
 	s.bounds.Store(&bounds)
 	s.scripts.SetLimits(bounds.Scripts)
 	s.handshakes.SetMaxBytes(bounds.Handshakes)
@@ -53,7 +56,7 @@ func (s *Server) applyMemoryLimit(limit cgroup.MemoryLimit) {
 	defer s.setting.Unlock()
 	before := s.bounds.Load().Limit
 	s.log.Notice("The memory limit has changed: %d bytes instead of %d", limit.Bytes, before.Bytes)
-	next := process.WithoutDefaultMaxMemory(s.config(), before.OfGroup).Clone()
+	next := process.WithoutDefaultMaxMemory(s.config()).Clone()
 	s.boundMemory(next, limit)
 	s.settings.Store(next)
 	if s.isOverLimit(next) {

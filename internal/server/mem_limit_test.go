@@ -73,19 +73,20 @@ func TestDefaultMaxMemoryFollowsTheLimit(t *testing.T) {
 			return c
 		}
 		const greedy = "return #string.rep('x', 30e6)"
-		c := resize(48e6, 24e6, "volatile-ttl")
+		usual := config.Default().MaxMemoryPolicy
+		c := resize(48e6, 24e6, usual)
 		if got := c.do("EVAL", greedy, "0"); !strings.Contains(got, "not enough memory") {
 			t.Error("a script under the lower limit:", got)
 		}
 		if got := s.bounds.Load().Clients; got > 48e6/4 {
 			t.Errorf("clients may take %d bytes", got)
 		}
-		c = resize(8e9, 6e9, "volatile-ttl")
+		c = resize(8e9, 6e9, usual)
 		if got := c.do("EVAL", greedy, "0"); got != "30000000" {
 			t.Error("a script under the higher limit:", got)
 		}
-		resize(0, 0, "noeviction")
-		resize(4e9, 3e9, "volatile-ttl").expect("CONFIG SET maxmemory-policy allkeys-random", "OK")
+		resize(0, 0, usual)
+		resize(4e9, 3e9, usual).expect("CONFIG SET maxmemory-policy allkeys-random", "OK")
 		resize(8e9, 6e9, "allkeys-random").expect("CONFIG SET maxmemory 2000000000", "OK")
 		resize(4e9, 2e9, "allkeys-random")
 		resize(0, 2e9, "allkeys-random")

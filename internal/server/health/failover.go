@@ -107,7 +107,7 @@ func compareSettings(own *profile, p peer, clients int, breaking, others differe
 	for _, s := range settings {
 		here, hasOwn := own.Settings[s.name]
 		there, hasOther := p.Settings[s.name]
-		if !hasOwn || !hasOther || here == there {
+		if !hasOwn || !hasOther || !matters(s.name, own.Settings, p.Settings) {
 			continue
 		}
 		to := others

@@ -41,6 +41,23 @@ var settings = []struct {
 	{"notify-keyspace-events", nil},
 }
 
+// sameMemoryShare is by how much, as one part in so many, the maxmemory of two nodes may differ without a note. Its
+// default follows the machine's memory, of which the kernel keeps a little more on one machine than on its twin.
+const sameMemoryShare = 32
+
+// matters reports whether two nodes differ in a setting in a way that callers could notice.
+func matters(name string, own, other map[string]string) bool {
+	switch name {
+	case "maxmemory":
+		a, _ := strconv.ParseInt(own[name], 10, 64)
+		b, _ := strconv.ParseInt(other[name], 10, 64)
+		return max(a, b)-min(a, b) > max(a, b)/sameMemoryShare
+	case "maxmemory-policy":
+		return own[name] != other[name] && other["maxmemory"] != "0" // without a bound, no policy applies
+	}
+	return own[name] != other[name]
+}
+
 func becomes(value string) func(own, other string) bool {
 	return func(_, other string) bool { return other == value }
 }

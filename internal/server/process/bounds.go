@@ -7,6 +7,7 @@ import (
 	"runtime/metrics"
 	"sync"
 
+	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/script"
 	"github.com/cellserver/cellserver/internal/sys/cgroup"
 	"github.com/cellserver/cellserver/internal/sys/slab"
@@ -37,13 +38,16 @@ type MemoryBounds struct {
 // is, if the container has room for it.
 const leastBoundedBytes = 64 << 20
 
-// BoundsUnder returns the bounds for a server with the given limit and maxmemory.
-func BoundsUnder(limit cgroup.MemoryLimit, maxMemoryBytes int64) MemoryBounds {
-	allowed := allowedMemory(limit)
+// BoundsUnder returns the bounds for a server with the given limit, whose maxmemory has its default if it is not configured.
+func BoundsUnder(limit cgroup.MemoryLimit, c *config.Config) MemoryBounds {
+	allowed, maxMemoryBytes := allowedMemory(limit), c.MaxMemoryBytes
 	switch {
 	case maxMemoryBytes > 0 && limit.OfGroup:
 		least := min(leastBoundedBytes, limit.Bytes/100*containerPercent)
 		allowed = min(max(least, maxMemoryBytes), limit.Bytes)
+	case maxMemoryBytes > 0 && !c.Given("maxmemory") && allowed > 0:
+		// A default that comes from the whole machine must not override a lower GOMEMLIMIT.
+		allowed = min(allowed, max(leastBoundedBytes, maxMemoryBytes))
 	case maxMemoryBytes > 0:
 		allowed = max(leastBoundedBytes, maxMemoryBytes)
 	}

@@ -1,11 +1,15 @@
 package process
 
 import (
+	"math"
 	"runtime"
 	"runtime/debug"
+	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/script"
+	"github.com/cellserver/cellserver/internal/sys/cgroup"
 	"github.com/cellserver/cellserver/internal/sys/slab"
 )
 
@@ -19,6 +23,31 @@ func TestBounds(t *testing.T) {
 	const small = 64 << 20
 	if got := BoundsWithin(small); got.Scripts.MaxGrowthBytes+got.Clients > small*3/4 || got.Unsent > got.Clients/2 {
 		t.Errorf("%+v", got)
+	}
+}
+
+// TestBoundsOutsideContainers: they follow maxmemory, but its default does not override GOMEMLIMIT.
+func TestBoundsOutsideContainers(t *testing.T) {
+	defer func(given func() int64) { givenHeapLimit = given }(givenHeapLimit)
+	machine := cgroup.MemoryLimit{Bytes: 8e9}
+	for _, row := range []struct {
+		arguments          string
+		heapLimit, allowed int64
+	}{
+		{"", math.MaxInt64, 6e9},
+		{"--maxmemory 0", math.MaxInt64, 8e9},
+		{"", 7e8, 8e8},
+		{"--maxmemory 2000000000", 7e8, 2e9},
+	} {
+		givenHeapLimit = func() int64 { return row.heapLimit }
+		c := config.Default()
+		if err := c.Load(strings.Fields("--appendonly no "+row.arguments), nil); err != nil {
+			t.Fatal(err)
+		}
+		DefaultMaxMemory(&c, machine.Bytes)
+		if got := BoundsUnder(machine, &c).Allowed; got != row.allowed {
+			t.Errorf("%q with a GOMEMLIMIT of %d: the budget is %d, not %d", row.arguments, row.heapLimit, got, row.allowed)
+		}
 	}
 }
 

@@ -7,10 +7,10 @@ import (
 	"github.com/cellserver/cellserver/internal/sys/cgroup"
 )
 
-// This file fits maxmemory into the memory of a container.
+// This file fits maxmemory into the memory of the container, or else of the machine.
 
 const (
-	// containerPercent is the default of maxmemory in a container, as a percentage of the container's limit. The rest is for
+	// containerPercent is the default of maxmemory, as a percentage of the container's or the machine's memory. The rest is for
 	// memory that does not count.
 	containerPercent = 75
 	// logRoomBytes is how much less that is with a log, whose changes wait in memory until the disk has them; but it stays at half of the
@@ -22,17 +22,13 @@ const (
 	leastRoomBytes = 32 << 20
 )
 
-// DefaultMaxMemory sets maxmemory in a container with a memory limit, unless the configuration sets it, and reports whether it
-// did. Without it the kernel could kill the server, and all limits would be lost. If containerBytes is 0, the container has no
-// limit.
-func DefaultMaxMemory(c *config.Config, containerBytes int64) bool {
-	if c.Given("maxmemory") || containerBytes == 0 {
+// DefaultMaxMemory derives maxmemory from the memory of the container or the machine, unless the configuration sets it, and
+// reports whether it did. Without it the kernel could kill the server. If limitBytes is 0, that memory is unknown.
+func DefaultMaxMemory(c *config.Config, limitBytes int64) bool {
+	if isSet := c.Given("maxmemory") || c.MaxMemoryBytes > 0; isSet || limitBytes == 0 {
 		return false
 	}
-	c.MaxMemoryBytes = maxMemoryWithin(containerBytes, c.AppendOnly)
-	if !c.Given("maxmemory-policy") {
-		c.MaxMemoryPolicy = "volatile-ttl"
-	}
+	c.MaxMemoryBytes = maxMemoryWithin(limitBytes, c.AppendOnly)
 	return true
 }
 
@@ -45,16 +41,13 @@ func maxMemoryWithin(containerBytes int64, appendOnly bool) int64 {
 }
 
 // WithoutDefaultMaxMemory undoes DefaultMaxMemory for CONFIG REWRITE. Written to the file, the default
-// would no longer follow the container's limit.
-func WithoutDefaultMaxMemory(c *config.Config, inContainer bool) *config.Config {
-	if !inContainer || c.Given("maxmemory") {
+// would no longer follow the memory of the container or the machine.
+func WithoutDefaultMaxMemory(c *config.Config) *config.Config {
+	if c.Given("maxmemory") {
 		return c
 	}
 	c = c.Clone()
 	c.MaxMemoryBytes = 0
-	if !c.Given("maxmemory-policy") {
-		c.MaxMemoryPolicy = config.NoEviction
-	}
 	return c
 }
 

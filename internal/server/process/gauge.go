@@ -23,7 +23,8 @@ type Gauge interface {
 	MajorFaults() int64
 }
 
-// OS is the operating system's Gauge. Outside Linux it knows no limit.
+// OS is the operating system's Gauge. On macOS its limit is the machine's memory, and on other
+// systems than Linux it knows none.
 type OS struct{}
 
 var limitReader = sync.OnceValue(cgroup.MemoryLimitReader)

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,7 +14,7 @@ import (
 
 // MemoryBytes returns how much memory this process may use: the machine's memory, or the limit of its control groups if that is
 // lower. It returns 0 if neither is known.
-func MemoryBytes() int64 { return memoryBytes(os.DirFS("/")) }
+func MemoryBytes() int64 { return MemoryLimitReader()().Bytes }
 
 func memoryBytes(root fs.FS) int64 { return memoryLimitReader(root)().Bytes }
 
@@ -26,7 +27,12 @@ type MemoryLimit struct {
 // MemoryLimitReader finds the process's groups, and returns a function that reads their present limit.
 // Any goroutine may call that. A group whose file cannot be read, as when the process is out of
 // descriptors, keeps its last limit.
-func MemoryLimitReader() func() MemoryLimit { return memoryLimitReader(os.DirFS("/")) }
+func MemoryLimitReader() func() MemoryLimit {
+	if bytes := sysctlMemory(); bytes > 0 { // such a system has no control groups
+		return func() MemoryLimit { return MemoryLimit{Bytes: bytes} }
+	}
+	return memoryLimitReader(os.DirFS("/"))
+}
 
 func memoryLimitReader(root fs.FS) func() MemoryLimit {
 	var mu sync.Mutex
@@ -77,7 +83,12 @@ func statField(stat, name string) string {
 }
 
 // SwapBytes returns how much swap space this process may use beyond MemoryBytes.
-func SwapBytes() int64 { return swapBytes(os.DirFS("/")) }
+func SwapBytes() int64 {
+	if runtime.GOOS == "darwin" {
+		return noLimitBytes // macOS adds swap files as it needs them
+	}
+	return swapBytes(os.DirFS("/"))
+}
 
 func swapBytes(root fs.FS) int64 {
 	words := strings.Fields(read(root, "proc/meminfo"))

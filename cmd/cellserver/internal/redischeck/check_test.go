@@ -132,6 +132,7 @@ func TestFindings(t *testing.T) {
 		{"a later setting", "", settings("search-timeout", "1", "novel", password), "Yes", "names novel."},
 		{"replicas needed", "", settings("min-replicas-to-write", "2"), "Yes", "has 2 replicas"},
 		{"no eviction", "", settings("maxmemory", "9999999", "maxmemory-policy", "noeviction"), "Yes", "memory is full"},
+		{"eviction", "", settings("maxmemory", "9999999", "maxmemory-policy", "allkeys-lru"), "Yes", "can evict budgets"},
 		{"no settings", "", settings(), "Yes", "shows none"},
 		{"an ACL rule", "", replies{"ACL": respclient.Encode("user app on #"+password+" +json.get", "user b on (~a +get) +cl.throttle")}, "No", "refuses: app (+json.get)."},
 		{"AUTH is renamed", "", replies{"HELLO": unknown("HELLO"), "AUTH": unknown("AUTH")}, "Unknown", "unknown command 'AUTH'"},

@@ -61,8 +61,11 @@ func noteRisks(settings map[string]string, r *Report) {
 	if replicas := number(settings["min-replicas-to-write"]); replicas > 0 && settings["min-replicas-max-lag"] != "0" {
 		r.add(note, "min-replicas-to-write stops all decisions until cellserver has %s", count(replicas, "replica"))
 	}
-	if number(settings["maxmemory"]) > 0 && settings["maxmemory-policy"] == config.NoEviction {
-		r.add(note, "with maxmemory and noeviction, new callers get an error once the memory is full")
+	switch policy, isBounded := settings["maxmemory-policy"], number(settings["maxmemory"]) > 0; {
+	case policy == config.NoEviction && isBounded:
+		r.add(note, "do not copy maxmemory-policy noeviction: with it, even short limits refuse new callers once the memory is full")
+	case policy != config.NoEviction && policy != config.Default().MaxMemoryPolicy && policy != "":
+		r.add(note, "do not copy maxmemory-policy %s: with it, a full server can evict budgets and tickets", policy)
 	}
 	if settings["notify-keyspace-events"] != "" {
 		r.add(note, `notify-keyspace-events is on: in cellserver, CL.THROTTLE causes only the event "new", and "expired" can be late`)
