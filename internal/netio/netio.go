@@ -42,19 +42,6 @@ func MemoryBytes(t Transport) int {
 	return 0
 }
 
-// NewConnBytes returns the MemoryBytes of a new connection to a front end. For TLS it is a bound that
-// holds unless the client sends a long chain of certificates.
-func NewConnBytes(frontEnd string, isTLS bool) (bytes int) {
-	if frontEnd == Goroutines {
-		bytes += streamStackBytes + streamInputBytes
-	}
-	if isTLS {
-		const handshakeBytes = 4 << 10 // a post-quantum key share and a certificate
-		bytes += tlsBytes + ownAheadBytes + handshakeBytes + messageFactor*handshakeBytes
-	}
-	return bytes
-}
-
 // IsLocal reports whether a transport's peer uses a Unix socket or has a loopback address.
 func IsLocal(t Transport) bool {
 	if t.IsUnix() {

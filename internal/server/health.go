@@ -3,13 +3,13 @@ package server
 import (
 	"fmt"
 	"math"
-
-	"github.com/cellserver/cellserver/internal/netio"
 )
 
 // obstacles returns why a load balancer should send no clients now, or nothing if CL.THROTTLE is answered as configured. They follow
 // from the same state as the gates (call_gates.go), except that this also holds for a server that has no data yet and one that is about to
 // end. Any goroutine may ask.
+//
+// A full server has no obstacle: it still decides every call that needs no new memory, and a Service may have no other server.
 //
 // Of a cluster only what concerns this node counts. That slots lack an owner does not: no other node would answer better. Without
 // cluster-nodes a node is ready before it is in a cluster, since whoever forms that may wait until its nodes are ready.
@@ -28,7 +28,6 @@ func (s *Server) obstacles() (found []string) {
 		add(true, "changes are refused: %v", err)
 	}
 	add(s.lacksReplicas(s.clock.Now()), "changes are refused: too few replicas follow")
-	add(s.isOutOfMemory(), "calls get OOM: the server is over maxmemory and cannot evict enough")
 	status := s.status()
 	master := status.link
 	if master != nil && master.HoldsOut() {
@@ -67,16 +66,6 @@ func (s *Server) describeUnsynced() string {
 // the clients that a relay keeps waiting. A master that has just handed over has given its lease up too.
 func (s *Server) relaysThroughElection() bool {
 	return s.isReplica() && s.config().HasStandalonePort() && s.member.HasHadLease() && s.member.LeaseLeft() > -s.nodeTimeout()
-}
-
-// isOutOfMemory reports whether a client that connects to a master now would find it over maxmemory,
-// where eviction cannot help. One that is still evicting must stay ready, even if it refuses calls
-// until it has caught up: a Service may have no other server. A replica takes no calls that need
-// memory.
-func (s *Server) isOutOfMemory() bool {
-	c := s.config()
-	callerBytes := int64(idleConnBytes + netio.NewConnBytes(c.IO, c.TLSPort != 0))
-	return c.MaxMemoryBytes > 0 && !s.isReplica() && s.unevictableMemory(c)+callerBytes > c.MaxMemoryBytes
 }
 
 // isToFollow reports whether the cluster has made this node a replica, which it may learn only after a start. The loops hear it a moment later.

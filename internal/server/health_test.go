@@ -1,67 +1,23 @@
 package server
 
 import (
-	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/config"
 )
 
-func expectOutOfMemory(t *testing.T, s *Server, c *client) {
-	t.Helper()
-	eventually(t, "calls get OOM", func() bool { return strings.HasPrefix(c.run("CL.THROTTLE k 5 1 1"), "-OOM") })
-	if status, body := getWeb(t, s, "/readyz"); status != http.StatusServiceUnavailable || !strings.Contains(body, "OOM") {
-		t.Errorf("/readyz: %d %q", status, body)
-	}
-	get200(t, s, "/healthz")
-}
-
-// addLargeKeys adds about 4 MB of keys that live for an hour, and calls then after each.
-func addLargeKeys(c *client, prefix string, then func(reply string)) {
-	for i := range 400 {
-		then(c.do("CL.THROTTLE", fmt.Sprint(prefix, i, strings.Repeat("x", 10_000)), "0", "1", "3600"))
-	}
-}
-
-// TestReadinessBelowEmptySize: no policy helps if maxmemory is less than an empty server needs.
-func TestReadinessBelowEmptySize(t *testing.T) {
+// TestReadinessWhenFull: a server stays ready while it refuses new keys, since it still decides on those that it has.
+func TestReadinessWhenFull(t *testing.T) {
 	parallel(t)
 	s := startServer(t, withMetrics(t))
 	c := dial(t, s)
-	for _, policy := range []string{"noeviction", "volatile-ttl", "allkeys-random"} {
-		c.run("CL.THROTTLE old 0 1 3600")
+	for _, policy := range []string{config.Default().MaxMemoryPolicy, config.NoEviction, "volatile-ttl"} {
 		c.expect("CONFIG SET maxmemory 1kb maxmemory-policy "+policy, "OK")
-		expectOutOfMemory(t, s, c)
-		c.expect("CONFIG SET maxmemory 0", "OK")
+		eventually(t, "new keys get OOM under "+policy, func() bool { return strings.Contains(c.run("CL.THROTTLE new 5 1 86400"), "OOM") })
 		get200(t, s, "/readyz")
-	}
-}
-
-// TestReadinessWhenFull: a server that is full of keys is ready if it may evict them. If not, it
-// becomes ready when they expire, without the calls that a load balancer no longer sends.
-func TestReadinessWhenFull(t *testing.T) {
-	parallel(t)
-	now := time.Now()
-	s := startFrozenServer(t, now, withMetrics(t))
-	c := dial(t, s)
-	addLargeKeys(c, "first", func(string) {})
-	c.expect(fmt.Sprint("CONFIG SET maxmemory ", s.usedMemory()-s.entryMemory()/2), "OK")
-	expectOutOfMemory(t, s, c)
-	setTime(s, now.Add(2*time.Hour))
-	eventually(t, "the server is ready again", func() bool {
-		status, _ := getWeb(t, s, "/readyz")
-		return status == http.StatusOK
-	})
-
-	c.expect("CONFIG SET maxmemory-policy volatile-ttl", "OK")
-	addLargeKeys(c, "second", func(reply string) {
-		if obstacles := s.obstacles(); len(obstacles) > 0 || !strings.HasPrefix(reply, "[0 ") {
-			t.Fatalf("while evicting: %s, %q", reply, obstacles)
-		}
-	})
-	if s.stats.Collect().Engine.Evicted == 0 {
-		t.Error("nothing was evicted")
+		get200(t, s, "/healthz")
 	}
 }
 

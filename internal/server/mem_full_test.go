@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/config"
-	"github.com/cellserver/cellserver/internal/netio"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
@@ -74,7 +73,7 @@ func TestFullStoreReusesRoom(t *testing.T) {
 				pipeline(t, s, row.remove, 0, keys, 20)
 			}
 			setTime(s, frozenTime(t).Add(2*time.Minute))
-			eventually(t, "the server is ready", func() bool { return !s.isOutOfMemory() })
+			eventually(t, "the memory is free", func() bool { return s.usedMemory()+idleConnBytes <= s.config().MaxMemoryBytes })
 			for n := keys + 1000; n < keys+1000+keys/200; n++ {
 				eventually(t, "there is room", func() bool {
 					return c.run(strings.ReplaceAll(row.add, "#", fmt.Sprintf("%07d", n))) != errOOMReply
@@ -110,44 +109,6 @@ func TestUnevictableKeysStayWithinMaxMemory(t *testing.T) {
 			t.Errorf("%s: %d calls were refused, %d bytes over maxmemory", policy, refused, used-bound)
 		}
 	}
-}
-
-// TestReadinessCountsTheCaller: the server is not ready if the connection of a call is what takes
-// it over maxmemory.
-func TestReadinessCountsTheCaller(t *testing.T) {
-	for _, frontEnd := range netio.FrontEnds() {
-		configure := func(c *Config) { withMetrics(t)(c); c.IO = frontEnd }
-		t.Run(frontEnd, func(t *testing.T) {
-			s := startServer(t, configure)
-			testReadinessCountsTheCaller(t, s, func() *client { return dial(t, s) })
-		})
-		t.Run(frontEnd+" with TLS", func(t *testing.T) {
-			a := newAuthority(t)
-			a.sign("server", a.cert)
-			a.sign("client", a.cert)
-			s := startTLS(t, configure, a.options("server", "yes"))
-			testReadinessCountsTheCaller(t, s, func() *client {
-				c, _, err := a.dialTLS(s, "client", 0)
-				if err != nil {
-					t.Fatal(err)
-				}
-				return c
-			})
-		})
-	}
-}
-
-func testReadinessCountsTheCaller(t *testing.T, s *Server, connect func() *client) {
-	c := connect()
-	leaveRoom(t, s, c)
-	c.expect(fmt.Sprint("CONFIG SET maxmemory ", s.usedMemory()-idleConnBytes/2), "OK")
-	expectOutOfMemory(t, s, c)
-	c.Close()
-	eventually(t, "no client is left", func() bool { return s.clientMemory() == 0 })
-	if len(s.obstacles()) == 0 {
-		t.Error("the server is ready")
-	}
-	connect().expect("CL.THROTTLE k 5 1 1", errOOMReply)
 }
 
 // TestEvictionSparesPermits: no flood admits a second holder.

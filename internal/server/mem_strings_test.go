@@ -31,7 +31,7 @@ func TestVolatilePoliciesSpareKeysWithoutExpiry(t *testing.T) {
 		}
 		if refused { // well over the bound, whatever the client's buffers take
 			c.expect(fmt.Sprint("CONFIG SET maxmemory ", bound-roomForKeys/2), "OK")
-			eventually(t, "the server is not ready", s.isOutOfMemory)
+			eventually(t, "writes are refused", func() bool { return strings.Contains(c.do("SET", "one more", value), "OOM") })
 		}
 		for n := 0; n < 20 && refused; n++ {
 			c.expect(fmt.Sprintf("GET kept:%d", n), `"1"`)
