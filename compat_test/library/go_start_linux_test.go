@@ -22,7 +22,7 @@ func TestGoStartPage(t *testing.T) {
 	withLimit := harness.CodeBlocks(t, "start/go.md", "Limit requests", 1)[0]
 	withPolicy := regexp.MustCompile(`Limits: .*\n`).ReplaceAllLiteralString(
 		withLimit, harness.CodeBlocks(t, "start/go.md", "Use a policy", 1)[0])
-	for name, source := range map[string]string{"api": withLimit, "api/minute": withPolicy} {
+	for name, source := range map[string]string{"api": withLimit, "web/minute": withPolicy} {
 		t.Run(name, func(t *testing.T) {
 			server, address := harness.StartSingleStore(t, harness.ShippedPolicyArguments(t)...)[0], testenv.Address(testenv.FreePort(t))
 			// A busy machine can miss the default timeout.

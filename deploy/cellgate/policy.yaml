@@ -1,4 +1,4 @@
-# These rules limit each client address by the policy "api". The store's policy file has the numbers:
+# These rules limit each client address by the policy "web". The store's policy file has the numbers:
 #
 #     cellserver --policy-file deploy/policies.conf
 #     cellgate --rules deploy/cellgate/policy.yaml --store redis://127.0.0.1:6379
@@ -9,7 +9,8 @@ descriptors:
   - key: remote_address
     metadata:
       cellserver:
-        policy: api
+        # Give addresses no limit of over an hour. A full store keeps such keys, and then refuses new ones.
+        policy: web
         # Requests pass if the store is down and has never answered. Once it has answered, the
         # failure modes in the policy file apply instead.
         on_failure: open

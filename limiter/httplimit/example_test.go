@@ -159,7 +159,7 @@ func ExampleReservationFromContext() {
 	}
 	defer l.Close()
 	limit, err := httplimit.New(l, httplimit.Config{
-		Limits:  []limiter.Limit{{Name: "rows", Count: 100, Period: 24 * time.Hour, Cost: 10}},
+		Limits:  []limiter.Limit{{Name: "rows", Count: 100, Period: time.Hour, Cost: 10}},
 		Reserve: true,
 	})
 	if err != nil {
