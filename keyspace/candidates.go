@@ -7,6 +7,7 @@ type Candidates struct {
 	table        *Table
 	strings      *Strings // nil for a Table
 	expiringOnly bool
+	markedOnly   bool
 }
 
 // A Candidate is valid during the call that gets it.
@@ -39,13 +40,19 @@ func (t *Table) Candidates() Candidates { return Candidates{table: t} }
 
 // Candidates returns the entries that Evict may remove.
 func (s *Strings) Candidates(expiringOnly bool) Candidates {
-	return Candidates{&s.table, s, expiringOnly}
+	return Candidates{table: &s.table, strings: s, expiringOnly: expiringOnly}
+}
+
+// Marked returns those of the candidates whose use is not 0.
+func (c Candidates) Marked() Candidates {
+	c.markedOnly = true
+	return c
 }
 
 // load returns an entry as a Candidate, or nil if it is none.
 func (c Candidates) load(s *segment, e *entry) *Candidate {
 	t := c.table
-	if s.hasData && !t.mayEvict(s, e.record, e.value, c.expiringOnly) {
+	if c.markedOnly && e.use == 0 || s.hasData && !t.mayEvict(s, e.record, e.value, c.expiringOnly) {
 		return nil
 	}
 	loaded := &t.candidate

@@ -26,6 +26,7 @@ func (t *Table) check() error {
 	}
 	segments, deepest, entries, groupBlocks, arenaBlocks := 0, 0, 0, 0, 0
 	var classBytes [classes]int
+	var counted marks
 	for at := uint64(0); at < 1<<positionBits; {
 		s := t.directory[t.index(at)]
 		if s.start != at {
@@ -40,9 +41,11 @@ func (t *Table) check() error {
 		if err := t.checkSegment(s); err != nil {
 			return err
 		}
-		if s.hasData {
-			for _, e := range t.gather(s) {
-				classBytes[s.classOf(e.record, e.value)] += slotBytes + s.recordBytes(e.record)
+		for _, e := range t.gather(s) {
+			bytes := slotBytes + s.recordBytes(e.record)
+			counted.add(e.use, bytes)
+			if s.hasData {
+				classBytes[s.classOf(e.record, e.value)] += bytes
 			}
 		}
 		segments++
@@ -60,6 +63,9 @@ func (t *Table) check() error {
 	}
 	if classBytes != t.classBytes {
 		return fmt.Errorf("keyspace: bytes by class = %d, counted %d", t.classBytes, classBytes)
+	}
+	if counted != t.marks {
+		return fmt.Errorf("keyspace: bytes by mark = %d, counted %d", t.marks, counted)
 	}
 	return errors.Join(t.groupPool.check(), t.arenaPool.check())
 }

@@ -70,7 +70,8 @@
 //
 // That would let a flood of new keys push out those that matter. So each entry has a Use, two bits on the
 // cache line of its tag. Package engine keeps there how much of its limit a key has spent, and chooses
-// among the Candidates itself.
+// among the Candidates itself. An entry with the use 0 is unmarked. The table counts the bytes of those,
+// so that a caller can keep them all, and bound them.
 //
 // # Strings
 //

@@ -49,8 +49,9 @@ func (t *Table) evict(cursor uint64, now int64, expiringOnly bool, evicted Evict
 
 // evictFirst rebuilds a segment, all of whose entries are listed, without the first ones.
 func (t *Table) evictFirst(s *segment, entries []entry, victims int, evicted Evicted) {
-	if s.hasData {
-		for _, e := range entries[:victims] {
+	for _, e := range entries[:victims] {
+		t.marks.add(e.use, -slotBytes-s.recordBytes(e.record))
+		if s.hasData {
 			t.countBytes(s, e.record, e.value, -1)
 		}
 	}

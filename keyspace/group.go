@@ -46,6 +46,8 @@ func (g *group) setUse(slot int, use Use) {
 	g.misc = g.misc&^(useMask<<shift) | uint64(use)<<shift
 }
 
+func (g *group) clearUses() { g.misc &^= (1<<(slotsPerGroup*useBits) - 1) << useShift }
+
 // useShiftOf returns where a slot's Use is in misc. The remainder spares the shifts a range check.
 func useShiftOf(slot int) uint { return useShift + uint(slot)%slotsPerGroup*useBits }
 

@@ -53,7 +53,7 @@ func (m *model) set(key string, value int64) {
 	if p := m.find(key); p != nil {
 		*p = value
 		m.uses[key] = Use(value % uses)
-		m.table.EntryAt(nil, m.hash(k), k).Mark(m.uses[key])
+		m.table.Mark(m.table.EntryAt(nil, m.hash(k), k), len(k), m.uses[key])
 	} else {
 		m.uses[key] = 0
 		m.table.Insert(m.hash(k), k, value, m.now)

@@ -47,8 +47,9 @@ func (t *Table) InsertAt(place *Place, hash uint64, key []byte, value, now int64
 		t.locate(place, hash)
 	}
 	s := place.segment
+	t.marks.add(use, EntryBytes(len(key)))
 	if t.reclaimed == nil { // putAtHome writes over dead entries and tells nobody
-		if grown, ok := s.putAtHome(place.group, hash, key, value, now, use); ok {
+		if grown, ok := s.putAtHome(place.group, hash, key, value, now, use, &t.marks); ok {
 			t.entries += grown
 			t.checkAfter(s)
 			return

@@ -8,7 +8,9 @@ func (t *Table) remove(s *segment, g *group, slot int) {
 	if s.hasData {
 		t.countBytes(s, g.record(slot), g.values[slot], -1)
 	}
-	t.packing.owed += int64(s.vacate(g, slot))
+	recordBytes := s.vacate(g, slot)
+	t.marks.add(g.use(slot), -slotBytes-recordBytes)
+	t.packing.owed += int64(recordBytes)
 }
 
 // reclaim removes a dead entry.

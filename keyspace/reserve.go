@@ -32,6 +32,7 @@ func (t *Table) InsertReserved(hash uint64, key []byte, value int64, use Use) bo
 	s.noteRecord(recordBytes(len(key)))
 	s.put(entry{hash, value, s.arena.append(key, &t.arenaPool), use, false})
 	t.entries++
+	t.marks.add(use, EntryBytes(len(key)))
 	t.checkAfter(s)
 	return true
 }

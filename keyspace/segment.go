@@ -164,8 +164,9 @@ func (s *segment) vacancyIn(g *group, keyBytes, n int, now int64) (best vacancy)
 
 // putAtHome puts a new entry into its home group g, if a vacancy there has a spare record: what five insertions of six do
 // where keys come and go. It looks at no other group and moves nothing, so it leaves the insertion to the longer way where
-// the group has dead entries that are displaced. grown is 1 if there is an entry more than before.
-func (s *segment) putAtHome(g *group, hash uint64, key []byte, value, now int64, use Use) (grown int, ok bool) {
+// the group has dead entries that are displaced. grown is 1 if there is an entry more than before. A dead entry that
+// it replaces is taken out of counted.
+func (s *segment) putAtHome(g *group, hash uint64, key []byte, value, now int64, use Use, counted *marks) (grown int, ok bool) {
 	vacant := g.vacant(now)
 	if g.hasDisplaced() && g.anyDisplaced(vacant&g.full()) || int(s.live) >= s.capacity() {
 		return 0, false
@@ -179,6 +180,8 @@ func (s *segment) putAtHome(g *group, hash uint64, key []byte, value, now int64,
 			s.live++
 			s.arena.dead -= uint32(recordBytes(len(key)))
 			grown = 1
+		} else {
+			counted.add(g.use(slot), -EntryBytes(len(key)))
 		}
 		g.setTag(slot, tagOf(hash))
 		g.setUse(slot, use)

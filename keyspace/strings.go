@@ -68,7 +68,7 @@ func (s *Strings) Put(old StringEntry, hash uint64, key, data []byte, deadline, 
 				s.table.countBytes(old.segment, record, *old.Value(), -1)
 			}
 			a.writeData(record, data, pin)
-			old.Mark(use)
+			s.Mark(old, use)
 			if *old.Value() = deadline; mayChangeClass {
 				s.table.countBytes(old.segment, record, deadline, +1)
 			}
@@ -98,6 +98,7 @@ func (s *Strings) insert(e entry, key, data []byte, room int, now int64, pin boo
 	}
 	segment.arena.writeData(e.record, data, pin)
 	t.countBytes(segment, e.record, e.value, +1)
+	t.marks.add(e.use, slotBytes+n)
 	segment.occupy(to.group, to.slot, e)
 	t.entries += int(segment.live - before)
 	t.checkAfter(segment)

@@ -138,7 +138,7 @@ func TestGrowingDataKeepsUseAndWastesLittle(t *testing.T) {
 			m.put(string(name(i)), make([]byte, size), Never)
 		}
 		if size == 20 {
-			m.table.Find(goodHash(name(0)), name(0)).Mark(uses - 1)
+			m.table.Mark(m.table.Find(goodHash(name(0)), name(0)), uses-1)
 		}
 	}
 	m.check()

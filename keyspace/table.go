@@ -28,6 +28,7 @@ type Table struct {
 	hasData      bool // the table is that of a Strings
 	packing      packing
 	classBytes   [classes]int // of slots and records; counted only with data
+	marks        marks
 	tickets      ticketCount
 
 	visited Use    // see VisitedUse

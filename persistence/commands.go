@@ -29,7 +29,7 @@ func (c *Commands) Set(db int, key []byte, tatNanos int64) {
 	c.Bytes = resp.AppendBulk(append(c.Bytes, "*5\r\n$3\r\nSET\r\n"...), key)
 	if tatNanos >= firstUsualTAT {
 		c.Bytes = appendUsualTAT(c.Bytes, tatNanos)
-		*(*[4]byte)(c.Bytes[len(c.Bytes)-len("PXAT\r\n$13\r\n0000000000000\r\n"):]) = pxatOfLevel[c.Level%eviction.Levels]
+		*(*[4]byte)(c.Bytes[len(c.Bytes)-len("PXAT\r\n$13\r\n0000000000000\r\n"):]) = pxatOfLevel[c.Level%levels]
 		return
 	}
 	c.number(tatNanos)
@@ -151,7 +151,7 @@ func (c *Commands) After(db int) (selects, others []byte, after int) {
 
 // pxat appends that option, spelled as the level has it.
 func (c *Commands) pxat() {
-	word := &pxatOfLevel[c.Level%eviction.Levels]
+	word := &pxatOfLevel[c.Level%levels]
 	c.Bytes = append(c.Bytes, '$', '4', '\r', '\n', word[0], word[1], word[2], word[3], '\r', '\n')
 }
 

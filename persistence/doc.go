@@ -38,7 +38,7 @@
 //
 //	#cellserver bytes=117 records=1 clock=1900000000000000000 synced=4096 crc=0123abcd
 //
-// The case of the first two letters of PXAT has the key's eviction.Level.
+// The case of the first three letters of PXAT has the key's eviction.Level.
 //
 // The checksum covers that line and the commands, the clock is the store's, and synced is how much of the file was already safe
 // on disk. That distinguishes a torn tail, which was never promised to any client, from damage: what a later block calls safe

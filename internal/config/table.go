@@ -6,8 +6,11 @@ import (
 	"github.com/cellserver/cellserver/internal/netio"
 )
 
-// NoEviction is the maxmemory-policy that refuses new keys and removes none.
-const NoEviction = "noeviction"
+// Two values of maxmemory-policy.
+const (
+	VolatileShort = "volatile-short" // evicts only the keys of limits of an hour or less
+	NoEviction    = "noeviction"     // refuses new keys and removes none
+)
 
 // The values of log-format.
 const (
@@ -16,10 +19,10 @@ const (
 	LogJSON   = "json"
 )
 
-// maxMemoryPolicies are those of Redis 7.0, and two more of Redis 8.6.
+// maxMemoryPolicies are those of Redis 7.0, two more of Redis 8.6, and our own.
 var maxMemoryPolicies = widened{
 	choice{"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "allkeys-lru", "allkeys-lfu", "allkeys-random", NoEviction},
-	choice{"volatile-lrm", "allkeys-lrm"},
+	choice{"volatile-lrm", "allkeys-lrm", VolatileShort},
 }
 
 // directives is the table: first those that take effect, then the others, in the order of CONFIG GET.
@@ -49,7 +52,8 @@ var working = []directive{
 		field: func(c *Config) any { return &c.OutputLimits }},
 	{name: "maxmemory", kind: memoryBound{}, value: "0", help: "bytes that the server may use, or a share such as 75%; 0 for no limit",
 		field: func(c *Config) any { return &c.MaxMemoryBytes }, givenMatters: true},
-	{name: "maxmemory-policy", kind: maxMemoryPolicies, value: NoEviction, help: "which keys are evicted when maxmemory is reached, noeviction for none",
+	{name: "maxmemory-policy", kind: maxMemoryPolicies, value: VolatileShort,
+		help:  "which keys a full server evicts: volatile-short for those of limits of an hour or less, noeviction for none",
 		field: func(c *Config) any { return &c.MaxMemoryPolicy }, givenMatters: true},
 	{name: "maxmemory-clients", kind: memory{percent: true}, value: "0", field: func(c *Config) any { return &c.MaxMemoryClients }},
 	{name: "databases", kind: databaseCount{integer{1, maxInt}}, value: "16", when: atStart, field: func(c *Config) any { return &c.Databases }},

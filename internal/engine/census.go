@@ -72,11 +72,14 @@ func (e *Engine) candidates(table int) (c keyspace.Candidates, clock int64, hasA
 	db := table / 2
 	switch tats, strings := e.evictable(db, e.census.expiringOnly); {
 	case table%2 == 0:
-		return e.databases[db].Candidates(), e.now, tats
+		c, clock, hasAny = e.databases[db].Candidates(), e.now, tats
 	case strings:
-		return e.strings[db].Candidates(e.census.expiringOnly), e.stringClock(), true
+		c, clock, hasAny = e.strings[db].Candidates(e.census.expiringOnly), e.stringClock(), true
 	}
-	return c, 0, false
+	if e.keepsLong {
+		c = c.Marked()
+	}
+	return c, clock, hasAny
 }
 
 func (e *Engine) evictableBytes() int {

@@ -18,8 +18,9 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 	stored := e.now
 	if entry.Exists() {
 		stored = *entry.Value()
-	} else if e.hasStrings(key.DB) {
-		return e.throttleBesideStrings(key, limit, quantity, decision)
+	}
+	if !entry.Exists() && e.hasStrings(key.DB) || e.trial != nil {
+		return e.throttleInSteps(key, limit, quantity, decision)
 	}
 	e.countLookup(stored)
 	if err := gcra.Decide(stored, e.now, limit, quantity, decision); err != nil {
@@ -29,7 +30,7 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 	switch {
 	case quantity <= 0: // it looks, or gives back
 	case decision.Limited:
-		markRefused(entry, decision)
+		e.markRefused(key, entry, decision)
 		e.stats.RefusedCalls++
 		e.countRefused(key, limit)
 	default:
@@ -42,20 +43,19 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 		table.Delete(key.Hash, key.Bytes)
 		e.deleted(key)
 	case gcra.Store:
-		e.level = levelAfter(decision)
-		if entry.Exists() {
-			entry.Mark(useOf(e.level))
+		if use := e.setLevel(levelAfter(limit, decision)); entry.Exists() {
+			table.Mark(entry, len(key.Bytes), use)
 			*entry.Value() = decision.TAT
 		} else {
-			table.InsertAt(key.place, key.Hash, key.Bytes, decision.TAT, e.now, useOf(e.level))
+			table.InsertAt(key.place, key.Hash, key.Bytes, decision.TAT, e.now, use)
 		}
 		e.decided(key, limit, quantity, stored, decision)
 	}
 	return nil
 }
 
-// throttleBesideStrings is Throttle for a key that may be a string.
-func (e *Engine) throttleBesideStrings(key *Key, limit *gcra.Limit, quantity int64, decision *gcra.Decision) error {
+// throttleInSteps is Throttle for a key that may be a string, or during a trial.
+func (e *Engine) throttleInSteps(key *Key, limit *gcra.Limit, quantity int64, decision *gcra.Decision) error {
 	entry, err := e.decideOnTAT(key, limit, quantity, decision)
 	if err == nil {
 		e.countCall(quantity, decision)
@@ -125,7 +125,7 @@ func (e *Engine) DebitLate(key *Key, limit *gcra.Limit, quantity, ageNanos int64
 	if err != nil {
 		return err
 	}
-	e.noteDecision(key, entry.Entry, decision)
+	e.noteStateDecision(key, entry, decision)
 	e.count(key, limit, quantity, decision)
 	e.writeCounter(key, entry, limit, quantity, decision)
 	return nil
@@ -197,8 +197,7 @@ func (e *Engine) carryOut(key *Key, entry keyspace.Entry, limit *gcra.Limit, qua
 	case gcra.Remove:
 		e.Delete(*key)
 	case gcra.Store:
-		e.level = levelAfter(decision)
-		if before, lives := e.put(key, entry, decision.TAT); lives {
+		if before, isStored := e.put(key, entry, decision.TAT, levelAfter(limit, decision)); isStored {
 			e.decided(key, limit, quantity, before, decision)
 		}
 	}

@@ -32,6 +32,9 @@ type Engine struct {
 	eviction  evictionCursor
 	recent    eviction.Recent
 	level     eviction.Level // of the key that is being stored
+	keepsLong bool           // see KeepLongLimits
+	trial     *Trial         // nil: there is none
+	undone    uint64         // changes of trials, which Stats leaves out
 	now       int64          // Unix ns, the latest time given
 	stats     Stats
 	swaps     uint64  // of databases, ever
@@ -54,7 +57,8 @@ type Engine struct {
 
 	lastEvicted struct{ budget, other []byte } // keys
 
-	packedTable int // where Pack continues: twice the database, and 1 more for its strings
+	reclaimedAt int64 // Unix ns, when Reclaim last found little
+	packedTable int   // where Pack continues: twice the database, and 1 more for its strings
 
 	stringPreload keyspace.Preload
 	besideStrings []Key             // announced, and may be strings
@@ -137,8 +141,8 @@ func (e *Engine) Now() int64 { return e.now }
 // Stats returns the counters.
 func (e *Engine) Stats() Stats { return e.stats }
 
-// ChangeCount returns Stats().Changes, without the copy.
-func (e *Engine) ChangeCount() uint64 { return e.stats.Changes }
+// ChangeCount returns Stats().Changes, and the changes that were undone. So it never falls.
+func (e *Engine) ChangeCount() uint64 { return e.stats.Changes + e.undone }
 
 // Announce says that a call on the key will follow; Preload loads from memory what the announced calls will need. A caller
 // that announces all keys of a batch before it decides any of them waits for memory a few times for all of them instead of
@@ -213,42 +217,51 @@ func (e *Engine) countLookup(storedNanos int64) {
 }
 
 // Store gives the key this TAT. A TAT in the past means no key, so it deletes. It counts as a use of the key.
-func (e *Engine) Store(key Key, tatNanos int64) { e.StoreLeveled(key, tatNanos, eviction.Unknown) }
+func (e *Engine) Store(key Key, tatNanos int64) {
+	entry, formerMillis := keyspace.Entry{}, int64(NoExpiry)
+	if found, former, live := e.findStored(&key); live {
+		entry, formerMillis = found, former.ExpiryMillis
+	}
+	e.StoreLeveled(key, tatNanos, e.levelByExpiry(TATValue(tatNanos).ExpiryMillis, formerMillis, entry.Use()))
+}
 
 // StoreLeveled is Store for a caller who knows the key's level.
 func (e *Engine) StoreLeveled(key Key, tatNanos int64, level eviction.Level) {
 	e.NoteKey(&key)
 	e.recent.Note(key.Hash)
-	e.level = level
-	entry := e.find(&key)
-	if before, lives := e.put(&key, entry, tatNanos); lives {
+	if before, isStored := e.put(&key, e.find(&key), tatNanos, level); isStored {
 		e.sampleSettled(&key, before, tatNanos)
 		e.stored(&key, before, tatNanos)
 	}
 }
 
-// put is Store for a caller who has looked for the key's entry and set e.level. If the key lives, the
-// caller must pass before on to stored or decided. It is tatNanos if a string was replaced.
-func (e *Engine) put(key *Key, entry keyspace.Entry, tatNanos int64) (before int64, lives bool) {
+// put is Store for a caller who has looked for the key's entry. If the TAT is stored, the caller must
+// pass before on to stored or decided. It is tatNanos if a string was replaced.
+func (e *Engine) put(key *Key, entry keyspace.Entry, tatNanos int64, level eviction.Level) (before int64, isStored bool) {
 	before = e.now
-	switch {
+	switch use := e.setLevel(level); {
 	case tatNanos <= e.now:
 		e.Delete(*key)
 		return before, false
+	case e.trial != nil && !e.trial.admits(e, key, TATValue(tatNanos), use):
+		return before, false
 	case entry.Exists():
 		before, *entry.Value() = *entry.Value(), tatNanos
-		entry.Mark(useOf(e.level))
+		e.databases[key.DB].Mark(entry, len(key.Bytes), use)
 	default:
 		if e.mayBeString(key) && e.dropString(key) {
 			before = tatNanos
 		}
-		e.databases[key.DB].InsertAt(key.place, key.Hash, key.Bytes, tatNanos, e.now, useOf(e.level))
+		e.databases[key.DB].InsertAt(key.place, key.Hash, key.Bytes, tatNanos, e.now, use)
 	}
 	return before, true
 }
 
 // Delete removes the key and says whether it was there, alive.
 func (e *Engine) Delete(key Key) bool {
+	if e.trial != nil && e.Live(key) && !e.trial.admits(e, &key, absent, 0) {
+		return false
+	}
 	if tatNanos, live := e.peek(&key); live {
 		e.sampleSettled(&key, tatNanos, 0)
 		e.databases[key.DB].Delete(key.Hash, key.Bytes)
@@ -304,6 +317,7 @@ func (e *Engine) Swap(a, b int) {
 // Adopt replaces everything that the engine holds by what another engine with the same hasher holds, which gets the old keys in
 // return. The sinks are told that each database is emptied, but nothing of the new keys: a copy of the keyspace has to begin anew.
 func (e *Engine) Adopt(other *Engine) {
+	other.KeepLongLimits(e.keepsLong)
 	for db := range e.databases {
 		e.Flush(db)
 	}

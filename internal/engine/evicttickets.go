@@ -217,7 +217,7 @@ func (e *Engine) sampleSettled(key *Key, before, after int64) {
 		sample.Remove(old)
 	}
 	if after > e.now {
-		sample.Add(settledEntry(key.Hash, after, e.level))
+		sample.Add(settledEntry(key.Hash, after, e.level&^eviction.Short))
 	}
 }
 

@@ -56,16 +56,20 @@ func (e *Engine) ThrottleAll(requests []Request) ([]gcra.Decision, error) {
 	if err != nil {
 		return nil, err
 	}
+	for i := 0; e.trial != nil && i < len(requests); i++ {
+		if decisions[i].Write == gcra.Store && !e.FindsRoom(&requests[i]) {
+			return nil, ErrNoRoom // which the trial would find too, but only after it has written the keys before
+		}
+	}
 	// An insertion may move other entries, or take the place of a dead one. So keys that have an entry come first.
 	missing, allowed, limited := false, e.stats.Allowed, e.stats.Limited
 	for i := range requests {
 		switch r, d := &requests[i], &decisions[i]; {
 		case !r.entry.Exists():
 			missing = true
-		case d.Write == gcra.Store && r.Quantity > 0: // what carryOut would do, without its three calls
+		case d.Write == gcra.Store && r.Quantity > 0 && e.trial == nil: // what carryOut would do, without its three calls
 			e.countAllowed(&r.Key, r.Quantity)
-			e.level = levelAfter(d)
-			r.entry.Mark(useOf(e.level))
+			e.databases[r.Key.DB].Mark(r.entry, len(r.Key.Bytes), e.setLevel(levelAfter(&r.Limit, d)))
 			before := *r.entry.Value()
 			*r.entry.Value() = d.TAT
 			e.decided(&r.Key, &r.Limit, r.Quantity, before, d)
@@ -126,7 +130,7 @@ func (e *Engine) Decide(r *Request, decision *gcra.Decision) error {
 	err := gcra.Decide(stored, e.now, &r.Limit, r.Quantity, decision)
 	e.recent.Note(r.Key.Hash) // noteDecision is too large to inline
 	if err == nil && decision.Limited {
-		markRefused(r.entry, decision)
+		e.markRefused(&r.Key, r.entry, decision)
 	}
 	return err
 }

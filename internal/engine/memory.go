@@ -29,7 +29,13 @@ func (e *Engine) UsedBytes() int {
 // SparedBytes estimates how much of UsedBytes belongs to the keys that Evict spares, which hold
 // permits, assignments or open tickets, and to those that EvictExpiring spares, which also are the keys
 // without an expiry. Each is less than UsedBytes as long as that method has a key to remove.
+//
+// Under KeepLongLimits, both spare all but the short keys.
 func (e *Engine) SparedBytes() (byEvict, byEvictExpiring int) {
+	if e.keepsLong {
+		kept := e.keptBytes()
+		return kept, kept
+	}
 	for db, strings := range e.strings {
 		indexBytes := e.indexes[db].bytes()
 		byEvict, byEvictExpiring = byEvict+indexBytes, byEvictExpiring+indexBytes
@@ -39,6 +45,16 @@ func (e *Engine) SparedBytes() (byEvict, byEvictExpiring int) {
 		}
 	}
 	return byEvict, byEvictExpiring
+}
+
+func (e *Engine) keptBytes() (kept int) {
+	for db, table := range e.databases {
+		kept += table.UnmarkedBytes() + e.indexes[db].bytes()
+		if e.strings[db] != nil {
+			kept += e.strings[db].UnmarkedBytes()
+		}
+	}
+	return kept
 }
 
 // Pack lowers UsedBytes by the space that deleted and swept keys have left, and loses no key. It is
@@ -67,7 +83,7 @@ const (
 	// ByShares removes keys of a limit that has more than its share, which have spent little and were not
 	// used lately: see package eviction. Some steps only look, and free nothing.
 	ByShares Order = iota
-	// AtRandom removes any keys.
+	// AtRandom removes any keys. Under KeepLongLimits it is the same as ByShares.
 	AtRandom
 )
 
@@ -96,7 +112,7 @@ func (e *Engine) EvictExpiring(order Order) (freedBytes int, more bool) {
 }
 
 func (e *Engine) evict(order Order, expiringOnly bool) (freedBytes int, more bool) {
-	if order == ByShares {
+	if order == ByShares || e.keepsLong {
 		freedBytes = e.evictAlone(expiringOnly)
 	} else {
 		e.choice = choice{}
@@ -140,6 +156,9 @@ func (e *Engine) evictAtRandom(expiringOnly bool) (freedBytes int) {
 // evictable reports which tables of a database have entries that may be evicted.
 func (e *Engine) evictable(db int, expiringOnly bool) (tats, strings bool) {
 	s := e.strings[db]
+	if e.keepsLong {
+		return e.databases[db].HasMarked(), s != nil && s.HasMarked()
+	}
 	return e.databases[db].Len() > 0, s != nil && s.SparedBytes(expiringOnly) < s.UsedBytes()
 }
 

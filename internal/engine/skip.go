@@ -96,10 +96,10 @@ func (e *Engine) writeCounter(key *Key, entry keyspace.StringEntry, limit *gcra.
 	case onlyAdds && decision.Remaining > 0 && e.isSlackInCounter(key, entry, limit):
 		e.noteSlack(end)
 	default:
-		e.writeState(key, entry, levelAfter(decision))
+		e.writeState(key, entry, levelAfter(limit, decision))
 		return
 	}
-	e.storeString(key, entry, e.change.Value, expiryMillis, levelAfter(decision), e.skip.others)
+	e.storeString(key, entry, e.change.Value, expiryMillis, levelAfter(limit, decision), e.skip.others)
 }
 
 // continues reports whether the key has no state, or one that expires when this limit would let it.

@@ -41,7 +41,7 @@ func (e *Engine) decideOnState(
 		err = limitstate.Decide(op, value, e.now, limit, quantity, decision, &e.change)
 	}
 	if err == nil {
-		e.noteDecision(key, entry.Entry, decision)
+		e.noteStateDecision(key, entry, decision)
 	}
 	return entry, err
 }

@@ -104,13 +104,13 @@ func (e *Engine) makeStrings(db int) {
 func (e *Engine) storeString(
 	key *Key, entry keyspace.StringEntry, value []byte, expiryMillis int64, level eviction.Level, sinks fanOut,
 ) {
-	wasLive := e.lives(entry)
-	if !entry.Exists() {
-		if tat := e.find(key); tat.Exists() {
-			wasLive = *tat.Value() > e.now
-			e.databases[key.DB].Delete(key.Hash, key.Bytes)
+	former, formerMillis, wasLive := entry.Entry, int64(NoExpiry), e.lives(entry)
+	if wasLive {
+		formerMillis = *entry.Value()
+	} else if !entry.Exists() {
+		if former = e.find(key); former.Exists() && *former.Value() > e.now {
+			formerMillis, wasLive = TATValue(*former.Value()).ExpiryMillis, true
 		}
-		e.makeStrings(key.DB)
 	}
 	// An evicted permit would admit a second holder, and an evicted assignment would change a plan.
 	// Permits without an expiry are not pinned, since nothing else would ever free them. Open
@@ -118,12 +118,30 @@ func (e *Engine) storeString(
 	expires := expiryMillis != NoExpiry
 	isTicket := expires && slot.IsTicket(key.Bytes)
 	pin := isTicket || expires && (limitstate.IsPermits(value) || limitstate.IsRecord(value)) || limitstate.IsAssignments(value)
-	e.strings[key.DB].Put(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock(), useOf(level), pin)
+	if level == byExpiry && pin {
+		level = eviction.Unknown
+	} else if level == byExpiry {
+		level = e.levelByExpiry(expiryMillis, formerMillis, former.Use())
+	}
+	use := e.setLevel(level)
+	if e.trial != nil {
+		if !e.trial.admits(e, key, Value{Bytes: value, ExpiryMillis: expiryMillis}, use) {
+			return
+		}
+		sinks = nil // the trial tells them
+	}
+	if !entry.Exists() {
+		if former.Exists() {
+			e.databases[key.DB].Delete(key.Hash, key.Bytes)
+		}
+		e.makeStrings(key.DB)
+	}
+	e.strings[key.DB].Put(entry, key.Hash, key.Bytes, value, expiryMillis, e.stringClock(), use, pin)
 	if isTicket {
 		e.storedTicket(key, wasLive)
 	}
 	e.stats.Changes++
-	e.hasAdded, e.level = !wasLive, level
+	e.hasAdded = !wasLive
 	sinks.SetString(key.DB, key.Hash, key.Bytes, value, expiryMillis)
 }
 

@@ -46,12 +46,48 @@ func (e *Engine) sweepTable(table sweptTable, s *sweep, clock int64, idle bool) 
 	if budget == 0 {
 		return false
 	}
+	e.sweepSome(table, s, clock, budget)
+	return behind
+}
+
+func (e *Engine) sweepSome(table sweptTable, s *sweep, clock int64, budget int) (looked, removed int) {
 	before := table.Len()
-	next, looked, removed := table.Sweep(s.cursor, clock, budget)
-	s.cursor = next
-	s.pacer.Swept(looked, removed, next == 0)
+	s.cursor, looked, removed = table.Sweep(s.cursor, clock, budget)
+	s.pacer.Swept(looked, removed, s.cursor == 0)
 	expired := before - table.Len() // with those that a shrinking table has dropped
 	e.stats.Expired += uint64(expired)
 	e.noteRemoved(expired)
-	return behind
+	return looked, removed
+}
+
+// Reclaim looks at reclaimedKeys of each table in a step. It goes on while one in reclaimShare is dead,
+// and otherwise waits for reclaimPause.
+const (
+	reclaimedKeys = 256
+	reclaimShare  = 16
+	reclaimPause  = nanosPerMilli
+)
+
+// Reclaim is a step of Sweep ahead of its pace, and reports whether another is worth while. It is for a
+// caller who refuses keys for lack of room: at the end of a month, most of that room is in dead entries.
+func (e *Engine) Reclaim() (more bool) {
+	if waited := e.now - e.reclaimedAt; 0 <= waited && waited < reclaimPause {
+		return false
+	}
+	step := func(table sweptTable, s *sweep, clock int64) {
+		if table.Len() > 0 {
+			looked, removed := e.sweepSome(table, s, clock, reclaimedKeys)
+			more = more || removed*reclaimShare >= looked
+		}
+	}
+	for db, table := range e.databases {
+		step(table, &e.sweeps[db].tats, e.now)
+		if strings := e.strings[db]; strings != nil {
+			step(strings, &e.sweeps[db].strings, e.stringClock())
+		}
+	}
+	if !more {
+		e.reclaimedAt = e.now
+	}
+	return more
 }

@@ -108,9 +108,17 @@ func (e *Engine) PeekValue(key Key) (v Value, live bool) {
 var absent = Value{ExpiryMillis: -1}
 
 func (e *Engine) findValue(key *Key) (entry keyspace.Entry, v Value, live bool) {
+	if entry, v, live = e.findStored(key); v.Bytes != nil {
+		e.text = append(e.text[:0], v.Bytes...)
+		v.Bytes = e.text
+	}
+	return entry, v, live
+}
+
+// findStored is findValue with bytes that belong to the table.
+func (e *Engine) findStored(key *Key) (entry keyspace.Entry, v Value, live bool) {
 	if found, data := e.findString(key); data != nil {
-		e.text = append(e.text[:0], data...)
-		return found.Entry, Value{Bytes: e.text, ExpiryMillis: *found.Value()}, true
+		return found.Entry, Value{Bytes: data, ExpiryMillis: *found.Value()}, true
 	}
 	if entry = e.find(key); entry.Exists() && *entry.Value() > e.now {
 		return entry, TATValue(*entry.Value()), true
@@ -118,23 +126,34 @@ func (e *Engine) findValue(key *Key) (entry keyspace.Entry, v Value, live bool) 
 	return entry, absent, false
 }
 
-// StoreValue gives the key a value: its TAT if it has one, and otherwise its bytes and expiry, as
-// StoreString does.
-func (e *Engine) StoreValue(key Key, v Value) {
-	if v.IsTAT() {
-		e.Store(key, v.TATNanos)
+// StoreValue gives the key a value that comes from elsewhere: its TAT if it has one, and otherwise its bytes
+// and expiry, as StoreString does. Nothing says how long its limit is, so it is kept like a long one.
+func (e *Engine) StoreValue(key Key, v Value) { e.StoreValueLeveled(key, v, eviction.Unknown) }
+
+// StoreValueLeveled is StoreValue for a caller who knows the key's level.
+func (e *Engine) StoreValueLeveled(key Key, v Value, level eviction.Level) {
+	if tatNanos, isTAT := e.tatOf(v); isTAT {
+		e.StoreLeveled(key, tatNanos, level)
 	} else {
-		e.StoreString(key, v.Bytes, v.ExpiryMillis)
+		e.StoreVerbatimLeveled(key, v.Bytes, v.ExpiryMillis, level)
 	}
+}
+
+// tatOf returns the TAT as which a value is stored, if it is one.
+func (e *Engine) tatOf(v Value) (tatNanos int64, isTAT bool) {
+	if v.IsTAT() {
+		return v.TATNanos, true
+	}
+	tatNanos, isTAT = parseTAT(v.Bytes)
+	return tatNanos, isTAT && tatNanos > e.now && v.ExpiryMillis > e.stringClock() && v.ExpiryMillis != NoExpiry &&
+		gcra.AgreesWithExpiry(tatNanos, min(v.ExpiryMillis, math.MaxInt64/nanosPerMilli)*nanosPerMilli)
 }
 
 // StoreString gives the key a value of up to MaxStringBytes, and an expiry in Unix milliseconds or
 // NoExpiry. An expiry in the past deletes the key. A value that is its own expiry in nanoseconds,
 // by gcra.AgreesWithExpiry, is stored as a TAT unless that has passed.
 func (e *Engine) StoreString(key Key, value []byte, expiryMillis int64) {
-	tatNanos, isTAT := parseTAT(value)
-	if isTAT && tatNanos > e.now && expiryMillis > e.stringClock() && expiryMillis != NoExpiry &&
-		gcra.AgreesWithExpiry(tatNanos, min(expiryMillis, math.MaxInt64/nanosPerMilli)*nanosPerMilli) {
+	if tatNanos, isTAT := e.tatOf(Value{Bytes: value, ExpiryMillis: expiryMillis}); isTAT {
 		e.Store(key, tatNanos)
 	} else {
 		e.StoreVerbatim(key, value, expiryMillis)
@@ -144,7 +163,7 @@ func (e *Engine) StoreString(key Key, value []byte, expiryMillis int64) {
 // StoreVerbatim is StoreString for a caller who has found that the value is not a TAT. A load needs
 // it: its engine does not know the time yet, and would take a TAT that has passed for a live one.
 func (e *Engine) StoreVerbatim(key Key, value []byte, expiryMillis int64) {
-	e.StoreVerbatimLeveled(key, value, expiryMillis, eviction.Unknown)
+	e.StoreVerbatimLeveled(key, value, expiryMillis, byExpiry)
 }
 
 // StoreVerbatimLeveled is StoreVerbatim for a caller who knows the key's level.

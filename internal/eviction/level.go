@@ -14,6 +14,11 @@ const (
 	Levels = iota
 )
 
+// Short is added to a level to say that the key is of a limit of an hour or less. An engine that keeps long
+// limits evicts no other key. Only such an engine tells of it, and it needs no bit for that in its tables:
+// there, all other keys are Unknown.
+const Short Level = Levels
+
 // LevelOf returns the level of a limit with so many tokens remaining, from 0 to limit. It is written so
 // that it compiles without a branch.
 func LevelOf(limit, remaining int64) Level {

@@ -41,8 +41,6 @@ type call struct {
 	shard   int
 	mute    bool // CLIENT REPLY OFF or SKIP: the client wants no reply
 
-	outOfMemory bool // of CL.SETTLE: judgeMemory has let it pass only in case its ticket is known
-
 	limit    gcra.Limit // if the command has decide
 	quantity int64
 	err      error // what was wrong with the arguments: the reply

@@ -53,7 +53,6 @@ func (c *call) refuseWrite() {
 // over those that are locked, and waits only when all that remain are.
 func (l *loop) executeOnShards(b *batch) {
 	s, left := l.server, b.sortByShard()
-	lacksRoom := s.isNearLimit(s.config())
 	for len(left) > 0 {
 		at := slices.IndexFunc(left, func(i int) bool { return s.shards.At(i).TryLock() })
 		if at < 0 {
@@ -64,7 +63,7 @@ func (l *loop) executeOnShards(b *batch) {
 		i := left[at]
 		if i != l.index {
 			l.tally.Borrowed += uint64(len(b.byShard[i]))
-			if lacksRoom { // beginBatch has made room in the loop's own
+			if l.room.isTight { // beginBatch has made room in the loop's own
 				s.makeRoom(s.loops[i], l.now)
 			}
 		}
@@ -128,7 +127,7 @@ func (l *loop) preload(index int, b *batch, calls []*call) {
 func (l *loop) stage(c *call, e *engine.Engine) {
 	c.reply, c.unwritten = c.freshReply(), nothingUnwritten
 	switch {
-	case c.err != nil:
+	case c.err != nil || l.room.shortage != engine.NoShortage && l.mayNeedRoom(c, e):
 	case c.command.decide != nil:
 		c.err, c.unwritten = c.command.decide(e, &c.key, &c.limit, c.quantity, &c.decision), unwrittenDecision
 	case c.command == l.server.short[shortCheck] && c.check != nil && l.server.policies.IsPlain(c.check):
@@ -166,9 +165,13 @@ func (b *batch) appendReplies() {
 // apply executes one call on its shard's engine and appends the reply to dst in the given version of RESP.
 func (l *loop) apply(c *call, e *engine.Engine, version int, dst []byte) []byte {
 	err := c.err
+	isTried := l.room.shortage != engine.NoShortage && err == nil && l.beginTrial(c, e)
 	if err == nil && c.command.decide != nil {
 		decision := &l.decision
-		if err = c.command.decide(e, &c.key, &c.limit, c.quantity, decision); err == nil {
+		if err = c.command.decide(e, &c.key, &c.limit, c.quantity, decision); isTried && !l.endTrial() {
+			err = fullError(c.command)
+		}
+		if err == nil {
 			return resp.AppendThrottle(dst, decision.Limited, decision.Limit, decision.Remaining, decision.RetryAfter, decision.ResetAfter)
 		}
 	}
@@ -177,8 +180,9 @@ func (l *loop) apply(c *call, e *engine.Engine, version int, dst []byte) []byte 
 	*w = resp.Writer{Buf: dst, Version: version}
 	if err != nil {
 		w.Error(c.command.errorText(err))
-	} else {
-		c.command.keyed(l.server, c, w)
+	} else if c.command.keyed(l.server, c, w); isTried && !l.endTrial() {
+		w.Buf = w.Buf[:len(dst)]
+		w.Error(fullError(c.command).Error())
 	}
 	if w.Buf[len(dst)] == '-' {
 		l.countError(c.command, w.Buf[len(dst):])

@@ -39,7 +39,7 @@ type execution struct {
 	now            int64            // the store's clock at the start of the pass, Unix ns; it stands still for a script
 	client         *conn            // the client whose command or script is running, except for calls of a batch
 	refusing       bool             // in a busyPass, where no shard may be used
-	mayExceed      bool             // maxmemory by evictionSlackBytes, for a script that asks for it or has begun to change keys
+	isJudgedWhole  bool             // the command is of a transaction or a script, for all of which room is judged at once
 	hasChanged     bool             // the command, transaction or script has made a change: see call_changes.go
 	unweighedBytes int              // that scripts may have added since the last look at the memory in use: see fillsMemory
 	asked          bool             // ASKING came before the command, or the one that runs the script

@@ -8,7 +8,6 @@ import (
 	"github.com/cellserver/cellserver/internal/acl"
 	"github.com/cellserver/cellserver/internal/command"
 	"github.com/cellserver/cellserver/internal/server/argv"
-	"github.com/cellserver/cellserver/internal/server/policycmd"
 )
 
 // This file decides whether a command may run. Everything that can stop a command is in one list of gates, in Redis's order,
@@ -57,7 +56,7 @@ var gates = []gate{
 	{"access", byAll, judgeAccess, func(_ *loop, c *conn) bool { return c.authenticated }},
 	{"cluster", byConnection | byScripts, judgeSlot, func(l *loop, c *conn) bool { return l.view == nil || !l.view.IsDown && !c.asking }},
 	{"read-only script", 1 << byReadOnlyScript, judgeReadOnlyScript, nil},
-	{"memory", byConnection | byScripts, judgeMemory, func(l *loop, _ *conn) bool { return !l.outOfMemory }},
+	{"memory", byScripts, judgeMemory, nil},
 	{"disk", byConnection | byScripts, judgeDisk, func(l *loop, _ *conn) bool { return l.misconfigured == nil }},
 	{"good replicas", byConnection | byScripts, judgeAlone, func(l *loop, _ *conn) bool { return !l.isAlone }},
 	{"replica", byConnection | byScripts, judgeReplica, func(l *loop, _ *conn) bool { return !l.readOnly }},
@@ -226,24 +225,6 @@ const errScriptReadOnly = "ERR Write commands are not allowed from read-only scr
 func judgeReadOnlyScript(_ *loop, _ *conn, cmd *operation, _ [][]byte, _ way) error {
 	if cmd.Has(command.Write) {
 		return argv.ReplyError(errScriptReadOnly)
-	}
-	return nil
-}
-
-const errOOM = argv.ReplyError("OOM command not allowed when used memory > 'maxmemory'.")
-
-// judgeMemory refuses commands that could use more memory if maxmemory is used up. Queued commands use memory too, so none are
-// queued then. A script that has begun to change keys may continue, within limits.
-func judgeMemory(l *loop, c *conn, cmd *operation, words [][]byte, by way) error {
-	switch {
-	case by == byScript && cmd.Has(command.DenyOOM) && l.fillsMemory(words):
-		return errOOM
-	case !l.outOfMemory || l.mayExceed:
-		return nil
-	case (cmd.verb == policycmd.Settle || cmd.verb == policycmd.Reserve) && by == asGiven: // it refuses itself if its ticket is unknown
-		return nil
-	case c.does(cmd, command.DenyOOM), by == asQueued && !cmd.Has(command.NotQueued):
-		return errOOM
 	}
 	return nil
 }

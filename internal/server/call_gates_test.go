@@ -5,8 +5,10 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/server/argv"
 	"github.com/cellserver/cellserver/internal/server/lifecycle"
+	"github.com/cellserver/cellserver/keyspace"
 )
 
 // closedGates are situations in which a gate stops a command, with its answer for each way in which commands arrive. An empty
@@ -59,14 +61,13 @@ var closedGates = []struct {
 		byScript:         errDiskBroken.Error(),
 		byReadOnlyScript: errScriptReadOnly, // which comes first
 	}},
-	{"memory", "SETNX k 1", func(l *loop, _ *conn) error {
-		l.outOfMemory = true
+	{"memory", "GET k", func(l *loop, _ *conn) error {
+		e := engine.New(keyspace.NewHasher())
+		l.room.trial.Begin(engine.ForNewKeys)
+		l.room.trial.Join(e)
+		e.Store(engine.Key{Bytes: []byte("k")}, 1)
 		return nil
-	}, [ways]string{asGiven: errOOM.Error(), asQueued: errOOM.Error(), byScript: errOOM.Error(), byReadOnlyScript: errScriptReadOnly}},
-	{"memory", "TTL k", func(l *loop, _ *conn) error {
-		l.outOfMemory = true
-		return nil
-	}, [ways]string{asQueued: errOOM.Error()}},
+	}, [ways]string{byScript: errOOM.Error(), byReadOnlyScript: errOOM.Error()}},
 	{"good replicas", "DEL k", func(l *loop, _ *conn) error {
 		l.isAlone = true
 		return nil

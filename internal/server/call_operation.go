@@ -44,6 +44,7 @@ type operation struct {
 	fullName       string // FullName, which would allocate
 	isLimiting     bool   // see the function
 	errArity       error  // for the wrong number of arguments
+	mayAdd         bool   // to the memory of keys that are not evicted
 	sparesPolicies bool   // it changes limits by their keys, on a server with a policy file
 }
 

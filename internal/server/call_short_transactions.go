@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -54,7 +55,7 @@ func startsWithCommand(data []byte, command string) bool {
 // SLOWLOG.
 func (l *loop) takesShortTransaction(c *conn) bool {
 	multi, exec := l.server.short[shortMulti], l.server.short[shortExec]
-	if multi == nil || exec == nil || c.watched != nil || l.server.isSlow(0) {
+	if multi == nil || exec == nil || c.watched != nil || l.server.isSlow(0) || l.room.shortage != engine.NoShortage {
 		return false
 	}
 	return c.user.Unrestricted() || c.user.MayUpdate(multi.aclID) && c.user.MayUpdate(exec.aclID)

@@ -91,10 +91,13 @@ func (s *Server) leaveCluster() {
 
 // newShards returns an empty keyspace. A node of a cluster finds keys by their slot.
 func newShards(c *Config) *shard.Set {
+	newSet := shard.New
 	if c.ClusterEnabled {
-		return shard.NewForSlots(c.Shards)
+		newSet = shard.NewForSlots
 	}
-	return shard.New(c.Shards)
+	set := newSet(c.Shards)
+	set.KeepLongLimits(keepsLongLimits(c))
+	return set
 }
 
 // selfInCluster returns where others reach this server, as far as it knows itself.

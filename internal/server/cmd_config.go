@@ -77,8 +77,11 @@ var appliers = []applier{
 	{[]string{"cluster-announce-ip", "cluster-announce-port", "cluster-announce-tls-port", "cluster-announce-hostname"}, (*Server).applyClusterAnnounce},
 }
 
-// skippingDirectives are applied by configSet, since that takes the shards.
-var skippingDirectives = applier{directives: config.SkippingDirectives}
+// These are applied by configSet, since that takes the shards.
+var (
+	skippingDirectives = applier{directives: config.SkippingDirectives}
+	evictionDirectives = applier{directives: []string{"maxmemory-policy"}}
+)
 
 // applyClusterAnnounce changes the address that this node announces, if it is in cluster mode.
 func (s *Server) applyClusterAnnounce(next *Config) error {
@@ -169,6 +172,9 @@ func configSet(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 	}
 	if skippingDirectives.concerns(pairs) != "" {
 		l.exclusively(l.server.shards.All(), l.server.store.ApplySkipping)
+	}
+	if evictionDirectives.concerns(pairs) != "" {
+		l.exclusively(l.server.shards.All(), func() { l.server.shards.KeepLongLimits(keepsLongLimits(l.server.config())) })
 	}
 	c.warnOfLocalChange("CONFIG SET")
 	w.OK()

@@ -180,6 +180,7 @@ func newOperations(config *Config) *operations {
 		cmd := &operation{Command: *row, handler: handlers[row.FullName()], fullName: row.FullName(), isLimiting: isLimiting(row)}
 		cmd.sparesPolicies = config.PolicyFile != "" && cmd.Has(command.Module) && cmd.Has(command.Write) &&
 			!cmd.isOnIdentity && cmd.verb == 0
+		cmd.mayAdd = mayAdd(row)
 		cmd.errArity = argv.ReplyError(resp.WrongArity(cmd.fullName))
 		if cmd.Has(command.Module) {
 			cmd.errArity = usage(cmd)

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/cellserver/cellserver/internal/policy/describe"
@@ -43,7 +44,8 @@ func (h handler) loggingDeletions(command string) handler {
 			key := s.shards.Key(c.key.DB, name)
 			if _, exists := s.shards.EngineOf(key).Value(key); exists {
 				user, address := c.conn.Who()
-				s.log.Notice("%s %q in database %d by %q from %s: removed all assignments of that caller", command, name, key.DB, user, address)
+				line := fmt.Sprintf("%s %q in database %d by %q from %s: removed all assignments of that caller", command, name, key.DB, user, address)
+				s.shards.EngineOf(key).Afterwards(func() { s.log.Notice("%s", line) })
 			}
 		}
 		remove(s, c, w)

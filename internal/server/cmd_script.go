@@ -50,6 +50,10 @@ func (r *scriptRun) Call(words [][]byte, version int) []byte {
 		l.bookedTo = l.server.clock.Uptime() // what was before is the script's own time
 		l.carryOut(&r.session, cmd, words, w)
 		l.feedScripted(r.session.db, cmd, words)
+		if l.room.trial.HasFailed() {
+			w.Buf = w.Buf[:0]
+			w.Error(errOOM.Error())
+		}
 	}
 	r.hasFailed = r.hasFailed || len(w.Buf) > 0 && w.Buf[0] == '-'
 	return w.Buf
@@ -84,7 +88,6 @@ func (l *loop) judgeScripted(r *scriptRun, words [][]byte) (*operation, error) {
 		if !l.server.scripts.Commit() { // killed a moment ago
 			return cmd, argv.ReplyError(errScriptKilled)
 		}
-		l.mayExceed = true
 	}
 	return cmd, nil
 }
@@ -195,15 +198,17 @@ func (l *loop) runScript(c *conn, program *script.Program, keys, args [][]byte, 
 	run.session, run.readOnly = session{db: c.db, version: 2, standalone: c.standalone}, readOnly || program.Flags.NoWrites
 	run.yieldAt, run.isBusy, run.hasFailed = l.busyFrom(), false, false
 	run.swapLast()
-	l.mayExceed = program.Flags.AllowOOM
 	start := len(w.Buf)
-	owes := l.server.scripts.Run(program, keys, args, run, w)
+	owes, isTried := false, !run.readOnly && !program.Flags.AllowOOM
+	if !l.asWhole(isTried, func() { owes = l.server.scripts.Run(program, keys, args, run, w) }) {
+		w.Buf, run.hasFailed = w.Buf[:start], true
+		w.Error(errOOM.Error())
+	}
 	if isError := w.Buf[start] == '-'; isError && run.hasFailed {
 		c.errorSource = fromFailedScript
 	} else if isError {
 		c.errorSource = fromScript
 	}
-	l.mayExceed = false
 	run.swapLast()
 	l.ranSlow = false // after a short script the turn continues, so that one write sends the replies of many
 	if cap(run.writer.Buf) > keptReplyBytes {
@@ -222,8 +227,6 @@ func (l *loop) runScript(c *conn, program *script.Program, keys, args [][]byte, 
 func (l *loop) mayBegin(flags script.Flags) error {
 	writes := flags.HasShebang && !flags.NoWrites
 	switch {
-	case l.outOfMemory && writes && !flags.AllowOOM:
-		return errOOM
 	case l.readOnly && writes:
 		return errReadOnly
 	case l.stale && !flags.AllowStale:

@@ -55,7 +55,7 @@ func exec(l *loop, c *conn, _ [][]byte, w *resp.Writer) {
 				w.NullArray()
 				return
 			}
-			l.runQueued(c, transaction, w)
+			l.runIfRoom(c, transaction, w)
 		})
 	}
 	c.multi = transaction
@@ -74,6 +74,9 @@ func (l *loop) runQueued(c *conn, transaction *transaction, w *resp.Writer) {
 	ranSlow := false
 	w.Array(len(transaction.commands))
 	for i, queued := range transaction.commands {
+		if l.room.trial.HasFailed() {
+			break
+		}
 		if i%keyspace.PreloadKeys == 0 {
 			l.preloadQueued(c, transaction.commands[i:])
 		}

@@ -17,15 +17,11 @@ func onTriples(verb policycmd.Verb, arguments string) handler {
 	return handler{
 		verb: verb, arguments: arguments,
 		parse: func(s *Server, b *batch, c *call) (err error) {
-			c.outOfMemory = c.conn.loop.outOfMemory
 			c.check, err = s.policies.PrepareTriples(b.checks.AddRequest(), c.key.DB, c.args, verb)
 			return err
 		},
 		keyed: func(s *Server, c *call, w *resp.Writer) {
 			call := policycmd.Call{Key: c.key, Args: c.args, Prepared: c.check}
-			if c.outOfMemory {
-				call.Refusal = errOOM
-			}
 			if err := s.policies.Triples(verb, call, w); err != nil {
 				w.Error(err.Error())
 			}

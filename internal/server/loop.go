@@ -107,7 +107,7 @@ type surroundings struct {
 	decidesTill time.Duration // the server's uptime until which the loop need not check its lease again; 0: it has none
 
 	misconfigured error // why changes must be refused now: the reply; nil: they are allowed
-	outOfMemory   bool  // maxmemory is used up, and nothing may be evicted
+	room          room
 }
 
 // routine has the times, by the store's clock, when a loop last did its periodic work.

@@ -41,10 +41,7 @@ func (l *loop) beginBatch() *batch {
 	if l.misconfigured == errBehindReplica {
 		l.lookAtDisk() // a remedy applies to the very next command
 	}
-	l.outOfMemory = false
-	if s := l.server; s.isNearLimit(s.config()) {
-		l.withOwnShard(func() { l.outOfMemory, _ = s.makeRoom(l, l.now) })
-	}
+	l.lookAtRoom()
 	l.quietNs = l.now
 	b := l.takeBatch()
 	b.view = l.view

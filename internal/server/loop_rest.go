@@ -88,7 +88,7 @@ func (s *Server) sweepResting(l *loop, now int64) (more bool) {
 	spent := s.clock.Uptime() - started
 	l.published.Use(func(r *observe.Record) { r.Sweep(spent, more) })
 	s.noteEvent(observe.EventExpireCycle, spent)
-	_, freesMore := s.makeRoom(l, now)
+	freesMore := s.makeRoom(l, now)
 	return more || freesMore
 }
 

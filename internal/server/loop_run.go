@@ -78,9 +78,7 @@ func (l *loop) sweepShard() (more bool) {
 	l.shard.Engine().Advance(l.now)
 	more = l.shard.Engine().Sweep(l.idle())
 	l.bookSweep(l.server.clock.Uptime()-started, more)
-	isShort, freesMore := l.server.makeRoom(l, l.now)
-	l.outOfMemory = isShort
-	return more || freesMore
+	return l.server.makeRoom(l, l.now) || more
 }
 
 // idle reports whether the loop's connections have been quiet lately.

@@ -41,7 +41,6 @@ func (l *loop) carryOut(s *session, cmd *operation, words [][]byte, w *resp.Writ
 func (l *loop) carryOutKeyed(s *session, cmd *operation, words [][]byte, w *resp.Writer) {
 	one := &l.single // one of its own would have to be allocated
 	*one = call{conn: l.client, command: cmd, key: l.server.shards.Key(s.db, words[cmd.Keys.First]), args: words}
-	one.outOfMemory = l.outOfMemory && s == &l.client.session
 	if cmd.decide != nil {
 		one.limit, one.quantity, one.err = limitOfCall(cmd, words)
 		l.server.noteCalendar(&one.limit)

@@ -76,7 +76,9 @@ func (l *loop) evictSome(c *Config) bool {
 	open, settled := s.ticketMemory()
 	evictable := s.evictableMemory(c)
 	switch {
-	case engine.TicketsGoFirst(open, settled, evictable):
+	case keepsLongLimits(c) && evictable <= c.MaxMemoryBytes/shortShare:
+		return false
+	case !keepsLongLimits(c) && engine.TicketsGoFirst(open, settled, evictable):
 		ownOpen, ownSettled := l.published.TicketBytes()
 		if !s.hasEqualShare(c, ownOpen+ownSettled, open+settled) {
 			return false
@@ -137,7 +139,7 @@ func (s *Server) evictableMemory(c *Config) (bytes int64) {
 	return bytes
 }
 
-// unevictableMemory returns how much of usedMemory would remain after the policy has evicted all that it may.
+// unevictableMemory returns how much of usedMemory would remain after a policy other than volatile-short has evicted all that it may.
 func (s *Server) unevictableMemory(c *Config) int64 {
 	if c.MaxMemoryPolicy == config.NoEviction {
 		return s.usedMemory()

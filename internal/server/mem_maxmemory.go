@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/server/meter"
 	"github.com/cellserver/cellserver/internal/server/observe"
 	"github.com/cellserver/cellserver/internal/sys/slab"
@@ -19,8 +20,8 @@ import (
 // leave room for them.
 //
 // A loop makes room in a shard before it adds keys to it, in steps of some microseconds and for no longer than evictTime, so
-// that clients hardly wait. The server keeps executing calls meanwhile, as Redis does. It refuses commands that could use more
-// memory only if what it cannot evict exceeds maxmemory, or if it exceeds maxmemory by more than evictionSlackBytes.
+// that clients hardly wait. The server keeps executing calls meanwhile, as Redis does. mem_room.go says what it
+// refuses.
 //
 // Before it evicts or refuses, it packs the tables, which frees the space of the keys that are gone.
 
@@ -45,6 +46,8 @@ const (
 type maxMemory struct {
 	otherBytes atomic.Int64    // in use besides tables and clients, at the last tick
 	exceeded   meter.Stopwatch // runs while more than maxmemory is in use
+
+	refused atomic.Uint64 // calls, transactions and scripts that had no room
 
 	warmUp warmUp
 
@@ -100,14 +103,13 @@ func (s *Server) weighOthers(startupBytes uint64) {
 	s.maxmemory.otherBytes.Store(int64(startupBytes) + int64(s.scripts.CacheBytes()) + directories)
 }
 
-// makeRoom packs a loop's shard while the server is near maxmemory, and evicts keys from it while the server exceeds that. It
-// reports whether the server must refuse commands that could use more memory, and whether it has left work for lack of time. The
-// caller must hold the shard.
-func (s *Server) makeRoom(of *loop, now int64) (isShort, more bool) {
+// makeRoom packs a loop's shard while memory is tight, and evicts keys from it while the server exceeds maxmemory. It reports
+// whether it has left work for lack of time. The caller must hold the shard.
+func (s *Server) makeRoom(of *loop, now int64) (more bool) {
 	c := s.config()
-	if !s.isNearLimit(c) {
+	if !s.isTight(c) {
 		s.maxmemory.exceeded.Set(now, false)
-		return false, of.packCopy(c)
+		return of.packCopy(c)
 	}
 	s.maxmemory.exceeded.Set(now, s.isOverLimit(c))
 	began := s.clock.Uptime()
@@ -115,7 +117,8 @@ func (s *Server) makeRoom(of *loop, now int64) (isShort, more bool) {
 	of.shard.Engine().Advance(now)
 	for more = true; more && spent < evictTime; spent = s.clock.Uptime() - began {
 		switch {
-		case s.isNearLimit(c) && of.pack():
+		case s.shortage(c) != engine.NoShortage && of.reclaim():
+		case s.isTight(c) && of.pack():
 		case of.evict(c):
 			evicted = true
 		default:
@@ -125,9 +128,16 @@ func (s *Server) makeRoom(of *loop, now int64) (isShort, more bool) {
 	if evicted {
 		s.noteEvent(observe.EventEvictionCycle, spent)
 	}
-	excess := s.usedMemory() - c.MaxMemoryBytes
-	s.maxmemory.exceeded.Set(now+int64(spent), excess > 0)
-	return excess > evictionSlackBytes || excess > 0 && s.unevictableMemory(c) > c.MaxMemoryBytes, more
+	s.maxmemory.exceeded.Set(now+int64(spent), s.isOverLimit(c))
+	return more
+}
+
+// reclaim removes some expired keys from the loop's shard, and returns false if it finds few. The caller must hold the shard.
+func (l *loop) reclaim() (worked bool) {
+	if worked = !l.server.keepsDead() && l.shard.Engine().Reclaim(); worked {
+		l.weighShard()
+	}
+	return worked
 }
 
 // pack frees some space that removed keys have left in the loop's shard, and returns false if there is none to look for. The
@@ -183,7 +193,8 @@ func (l *loop) fillsMemory(words [][]byte) bool {
 			return cmp.Compare(a.evictableBytes(c), b.evictableBytes(c))
 		})
 		if !fullest.evict(c) && !slices.ContainsFunc(s.loops, func(l *loop) bool { return l.evict(c) }) {
-			return true // and so the next command is checked too
+			isForClients := keepsLongLimits(c) && s.usedMemory()-s.clientMemory() <= goal+c.MaxMemoryBytes/shortShare
+			return !isForClients // and the next command is checked too
 		}
 	}
 	l.unweighedBytes = 0
@@ -197,5 +208,10 @@ func (s *Server) isOverLimit(c *Config) bool { return s.lacksRoom(c, 0) }
 func (s *Server) isNearLimit(c *Config) bool { return s.lacksRoom(c, c.MaxMemoryBytes/packAhead) }
 
 func (s *Server) lacksRoom(c *Config, bytes int64) bool {
-	return c.MaxMemoryBytes > 0 && s.usedMemory()+bytes > c.MaxMemoryBytes && !(c.ReplicaIgnoreMaxMemory && s.isReplica())
+	return s.isBounded(c) && s.usedMemory()+bytes > c.MaxMemoryBytes
+}
+
+// isBounded reports whether maxmemory applies.
+func (s *Server) isBounded(c *Config) bool {
+	return c.MaxMemoryBytes > 0 && !(c.ReplicaIgnoreMaxMemory && s.isReplica())
 }

@@ -31,10 +31,17 @@ type Load struct {
 }
 
 // NewLoad returns an empty Load for the set.
-func (s *Set) NewLoad() *Load { return &Load{Sink: Sink{Set: newSet(s.hasher, len(s.shards))}} }
+func (s *Set) NewLoad() *Load {
+	loaded := newSet(s.hasher, len(s.shards))
+	loaded.KeepLongLimits(s.keepsLong.Load())
+	return &Load{Sink: Sink{Set: loaded}}
+}
 
 // TakeOver makes the shard serve the loaded keys instead of those that it had. It must not have a log yet.
-func (s *Shard) TakeOver(l *Load) { s.engine = l.shards[s.index].engine }
+func (s *Shard) TakeOver(l *Load) {
+	s.engine = l.shards[s.index].engine
+	s.engine.KeepLongLimits(s.set.keepsLong.Load())
+}
 
 // Adopt replaces all keys by the loaded ones. The log has to begin anew: see persistence.Log.StartOver. The caller must have all shards, and
 // call Discard later, which gives back the memory of the old keys.
@@ -78,7 +85,7 @@ func (l *Load) evictTo(
 		more = l.StoreStaged()
 	}
 	for l.UsedBytes() > bytes {
-		if l.evictTickets(evictable) {
+		if !l.keepsLong.Load() && l.evictTickets(evictable) {
 			continue
 		}
 		fullest := slices.MaxFunc(l.shards, func(a, b *Shard) int { return evictable(a.engine) - evictable(b.engine) })

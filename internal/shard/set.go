@@ -12,13 +12,14 @@ import (
 
 // A Set is a keyspace, cut into shards. New makes one.
 type Set struct {
-	hasher  keyspace.Hasher
-	shards  []*Shard
-	all     []int
-	takers  line
-	changes atomic.Uint64
-	others  atomic.Uint64 // see CountOtherChange
-	asserts assertions
+	keepsLong atomic.Bool // see KeepLongLimits
+	hasher    keyspace.Hasher
+	shards    []*Shard
+	all       []int
+	takers    line
+	changes   atomic.Uint64
+	others    atomic.Uint64 // see CountOtherChange
+	asserts   assertions
 }
 
 // New returns an empty keyspace with that many shards, each in use by its owner.
@@ -43,6 +44,14 @@ func newSet(hasher keyspace.Hasher, shards int) *Set {
 		s.all = append(s.all, i)
 	}
 	return s
+}
+
+// KeepLongLimits is the engine's method for all shards, and for later loads. The caller must have all shards.
+func (s *Set) KeepLongLimits(keeps bool) {
+	s.keepsLong.Store(keeps)
+	for _, shard := range s.shards {
+		shard.engine.KeepLongLimits(keeps)
+	}
 }
 
 // Count returns the number of shards.

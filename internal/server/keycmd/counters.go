@@ -48,7 +48,7 @@ func addInteger(env *Env, c Call, w *resp.Writer, by int64) {
 		w.Error("ERR increment or decrement would overflow")
 	default:
 		e.StoreString(c.Key, strconv.AppendInt(scratch(w), n+by, 10), old.expiryMillis)
-		env.Events.Notify(notify.EventOfStrings, "incrby", c.Key.DB, c.Key.Bytes)
+		env.notify(notify.EventOfStrings, "incrby", c.Key)
 		w.Int(n + by)
 	}
 }
@@ -72,7 +72,7 @@ func incrByFloat(env *Env, c Call, w *resp.Writer) {
 	}
 	text := longdouble.Format(sum)
 	e.StoreString(c.Key, text, old.expiryMillis)
-	env.Events.Notify(notify.EventOfStrings, "incrbyfloat", c.Key.DB, c.Key.Bytes)
+	env.notify(notify.EventOfStrings, "incrbyfloat", c.Key)
 	w.Bulk(text)
 }
 

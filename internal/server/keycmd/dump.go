@@ -66,7 +66,7 @@ func restore(env *Env, c Call, w *resp.Writer) {
 		v = before
 	}
 	e.StoreValue(c.Key, v)
-	env.Events.Notify(notify.EventOfKeys, "restore", c.Key.DB, c.Key.Bytes)
+	env.notify(notify.EventOfKeys, "restore", c.Key)
 	w.OK()
 }
 

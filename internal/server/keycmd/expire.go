@@ -103,7 +103,7 @@ func (env *Env) setExpiry(e *engine.Engine, key engine.Key, v engine.Value, at m
 	default:
 		e.StoreString(key, v.AppendText(nil), at.millis)
 	}
-	env.Events.Notify(notify.EventOfKeys, "expire", key.DB, key.Bytes)
+	env.notify(notify.EventOfKeys, "expire", key)
 	return nil
 }
 
@@ -133,6 +133,6 @@ func (env *Env) removeExpiry(e *engine.Engine, key engine.Key, v engine.Value) (
 		return true, argv.ReplyError(errNotPersistent)
 	}
 	e.StoreString(key, v.AppendText(nil), engine.NoExpiry)
-	env.Events.Notify(notify.EventOfKeys, "persist", key.DB, key.Bytes)
+	env.notify(notify.EventOfKeys, "persist", key)
 	return true, nil
 }

@@ -1,6 +1,8 @@
 package keycmd
 
 import (
+	"bytes"
+
 	"github.com/cellserver/cellserver/internal/command"
 	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/engine"
@@ -14,6 +16,14 @@ type Env struct {
 	Shards *shard.Set
 	Config func() *config.Config
 	Events *notify.Notifier
+}
+
+// notify publishes an event of a key, unless its change is undone.
+func (env *Env) notify(class byte, event string, key engine.Key) {
+	if env.Events.Wants(class) {
+		db, name := key.DB, bytes.Clone(key.Bytes)
+		env.Shards.EngineOf(key).Afterwards(func() { env.Events.Notify(class, event, db, name) })
+	}
 }
 
 // A Call is one command. It is passed by value, because a pointer would escape to the heap.

@@ -214,9 +214,9 @@ func (env *Env) storeIncrement(e *engine.Engine, key engine.Key, o *increxOption
 		expiryMillis, expiryEvent = o.at.millis, "expire"
 	}
 	e.StoreString(key, text, expiryMillis)
-	env.Events.Notify(notify.EventOfStrings, event, key.DB, key.Bytes)
+	env.notify(notify.EventOfStrings, event, key)
 	if expiryEvent != "" {
-		env.Events.Notify(notify.EventOfKeys, expiryEvent, key.DB, key.Bytes)
+		env.notify(notify.EventOfKeys, expiryEvent, key)
 	}
 }
 

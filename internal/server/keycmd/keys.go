@@ -7,6 +7,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/engine"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/server/argv"
 	"github.com/cellserver/cellserver/internal/server/clock"
 	"github.com/cellserver/cellserver/internal/server/notify"
@@ -139,20 +140,22 @@ func moveTo(env *Env, c Call, v engine.Value) {
 		return
 	}
 	to := env.Shards.Key(c.Key.DB, c.Args[2])
-	env.Shards.EngineOf(c.Key).Delete(c.Key)
-	env.replace(to, v)
-	env.Events.Notify(notify.EventOfKeys, "rename_from", c.Key.DB, c.Key.Bytes)
-	env.Events.Notify(notify.EventOfKeys, "rename_to", to.DB, to.Bytes)
+	from := env.Shards.EngineOf(c.Key)
+	level := from.LevelOf(c.Key)
+	from.Delete(c.Key)
+	env.replace(to, v, level)
+	env.notify(notify.EventOfKeys, "rename_from", c.Key)
+	env.notify(notify.EventOfKeys, "rename_to", to)
 }
 
 // replace stores the value that RENAME or COPY brings. To Redis the key is then new, whatever it
 // held, and it has the event of a new key. A TAT is stored in place, without that event.
-func (env *Env) replace(key engine.Key, v engine.Value) {
+func (env *Env) replace(key engine.Key, v engine.Value, level eviction.Level) {
 	e := env.Shards.EngineOf(key)
 	if !v.IsTAT() {
 		e.Delete(key)
 	}
-	e.StoreValue(key, v)
+	e.StoreValueLeveled(key, v, level)
 }
 
 const errSameObject = "ERR source and destination objects are the same"
@@ -190,8 +193,8 @@ func copyKey(env *Env, c Call, w *resp.Writer) {
 		w.Int(0)
 		return
 	}
-	env.replace(to, v)
-	env.Events.Notify(notify.EventOfKeys, "copy_to", to.DB, to.Bytes)
+	env.replace(to, v, env.Shards.EngineOf(c.Key).LevelOf(c.Key))
+	env.notify(notify.EventOfKeys, "copy_to", to)
 	w.Int(1)
 }
 
@@ -217,10 +220,11 @@ func moveKey(env *Env, c Call, w *resp.Writer) {
 		w.Int(0)
 		return
 	}
+	level := e.LevelOf(c.Key)
 	e.Delete(c.Key)
-	e.StoreValue(to, v)
-	env.Events.Notify(notify.EventOfKeys, "move_from", c.Key.DB, c.Key.Bytes)
-	env.Events.Notify(notify.EventOfKeys, "move_to", to.DB, to.Bytes)
+	e.StoreValueLeveled(to, v, level)
+	env.notify(notify.EventOfKeys, "move_from", c.Key)
+	env.notify(notify.EventOfKeys, "move_to", to)
 	w.Int(1)
 }
 
@@ -245,7 +249,7 @@ func (env *Env) ParseDB(word []byte) (int, error) {
 func (env *Env) remove(e *engine.Engine, key engine.Key) bool {
 	live := e.Delete(key)
 	if live {
-		env.Events.Notify(notify.EventOfKeys, "del", key.DB, key.Bytes)
+		env.notify(notify.EventOfKeys, "del", key)
 	}
 	return live
 }

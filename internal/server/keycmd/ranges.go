@@ -76,6 +76,6 @@ func (env *Env) overwrite(e *engine.Engine, c Call, old operand, offset int64, p
 	copy(text, old.text)
 	copy(text[offset:], part)
 	e.StoreString(c.Key, text, old.expiryMillis)
-	env.Events.Notify(notify.EventOfStrings, c.Command.Name, c.Key.DB, c.Key.Bytes)
+	env.notify(notify.EventOfStrings, c.Command.Name, c.Key)
 	w.Int(int64(len(text)))
 }

@@ -91,9 +91,9 @@ func (env *Env) put(e *engine.Engine, key engine.Key, v newValue) {
 	default:
 		e.StoreString(key, v.text, v.expiry.millis)
 	}
-	env.Events.Notify(notify.EventOfStrings, "set", key.DB, key.Bytes)
+	env.notify(notify.EventOfStrings, "set", key)
 	if v.expires {
-		env.Events.Notify(notify.EventOfKeys, "expire", key.DB, key.Bytes)
+		env.notify(notify.EventOfKeys, "expire", key)
 	}
 }
 

@@ -31,6 +31,9 @@ func wants(c *config.Config, class byte) bool {
 	return on != "" && (strings.IndexByte(on, class) >= 0 || class != EventNew && on[0] == 'A')
 }
 
+// Wants reports whether Notify would publish events of a class.
+func (n *Notifier) Wants(class byte) bool { return wants(n.Config(), class) }
+
 // Notify publishes an event of a key, if the configuration asks for it.
 func (n *Notifier) Notify(class byte, event string, db int, key []byte) {
 	c := n.Config()

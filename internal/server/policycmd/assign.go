@@ -32,7 +32,13 @@ func (s *Service) Assign(call Call, out *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	if _, err = ed.commit("CL.ASSIGN"); err == nil {
+	commit := func() { _, err = ed.commit("CL.ASSIGN") }
+	if argv.Is(call.Args[2], "BLOCK") {
+		ed.engine.Excuse(engine.ForBlocks, commit)
+	} else {
+		commit()
+	}
+	if err == nil {
 		out.OK()
 	}
 	return err
@@ -162,7 +168,7 @@ func (ed *edit) warnOfExtras(command string) {
 			continue
 		}
 		if old := ed.before.Find(string(a.Subject)); old == nil || ed.account.Warning(old, ed.before) != warning {
-			ed.service.log.Warning("%s %s, %s: %s", command, describeCall(ed.call), describeSubject(a.Subject), warning)
+			logAfterwards(ed.engine, ed.service.log.Warning, command+" "+describeCall(ed.call)+", "+describeSubject(a.Subject)+": "+warning)
 		}
 	}
 }

@@ -24,7 +24,9 @@ func (s *Service) Charge(call Call, out *resp.Writer) error {
 		return err
 	}
 	for i := range c.requests {
-		debit(e, &c.requests[i], s.lateQuantity(c, i, c.requests[i].Quantity, c.age), c.age, &c.decisions[i])
+		c.write(i, func() {
+			debit(e, &c.requests[i], s.lateQuantity(c, i, c.requests[i].Quantity, c.age), c.age, &c.decisions[i])
+		})
 	}
 	w.counterChanges += e.ChangeCount() - before
 	w.conclude(checks, &v)

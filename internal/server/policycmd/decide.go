@@ -3,6 +3,7 @@ package policycmd
 import (
 	"bytes"
 	"slices"
+	"time"
 
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/engine"
@@ -37,8 +38,6 @@ type Call struct {
 	Args     [][]byte
 	Prepared *Check // nil unless Prepare or PrepareTriples has been called for it
 	Client   Client
-	// Refusal, unless nil, is the reply to a call with an unknown ticket. Any other needs no new memory.
-	Refusal error
 	// SlotMoves says that the identity's hash slot moves key by key, so that another node may have tickets
 	// that name it.
 	SlotMoves bool
@@ -79,6 +78,9 @@ func (s *Service) decide(w *worker, checks []*Check, v *verdict) error {
 	if err := w.probe(checks, v); err != nil {
 		return err
 	}
+	if v.status == statusAllowed && !findRoom(checks) {
+		return engine.ErrNoRoom
+	}
 	w.shard.Engine().CountCall(v.status != statusAllowed)
 	if v.status == statusBarred {
 		s.countBarred(w, checks, v)
@@ -115,19 +117,19 @@ func (s *Service) carryOut(c *Check, v *verdict) {
 		case !d.Limited:
 			if v.status == statusAllowed {
 				c.count(l, resultAllowed)
-				c.carryOut(i)
+				c.write(i, func() { c.carryOut(i) })
 			}
 		case l.Rule.Unlimited: // more is used than its count can say
 			if v.status == statusAllowed {
 				if c.count(l, resultAllowed); !l.Concurrent {
-					r.Quantity = debit(c.engine, r, c.parts[l.part].quantity, noAge, d)
+					c.write(i, func() { r.Quantity = debit(c.engine, r, c.parts[l.part].quantity, noAge, d) })
 				}
 			}
 		case l.Shadow:
 			c.count(l, resultShadow)
 			s.rank(c, ":", l.Policy, ":", l.Name, policy.ShadowSuffix)
 			if v.status == statusAllowed {
-				c.countBeyondLimit(i)
+				c.write(i, func() { c.countBeyondLimit(i) })
 			}
 		default:
 			c.count(l, resultRefused)
@@ -210,17 +212,30 @@ func (s *Service) rank(c *Check, suffix ...string) {
 }
 
 // ban bans the identity in a policy if the limit that has refused it says so, unless the call only looks.
-// Of two bans, the longer counts.
+// Of two bans, the longer counts. One that a full server has no room for is cut to a short one, or left out.
 func (v *verdict) ban(e *engine.Engine, p *part, l *chosen) {
 	if l.Ban == 0 || p.quantity == 0 {
 		return
 	}
 	l.startsBan = true
-	if end := e.Now() + int64(l.Ban); end > p.banEnd {
-		p.banEnd = end
-		e.StoreLeveled(p.banKey, end, eviction.Half)
-		v.retryMillis = max(v.retryMillis, l.Ban.Milliseconds())
+	for _, length := range [...]time.Duration{l.Ban, min(l.Ban, engine.ShortLife)} {
+		end := e.Now() + int64(length)
+		if end <= p.banEnd {
+			return
+		}
+		if e.IfRoom(func() { e.StoreLeveled(p.banKey, end, levelOfBan(length)) }) {
+			p.banEnd, v.retryMillis = end, max(v.retryMillis, length.Milliseconds())
+			return
+		}
 	}
+	l.startsBan = p.banEnd != 0
+}
+
+func levelOfBan(length time.Duration) eviction.Level {
+	if length <= engine.ShortLife {
+		return eviction.Half | eviction.Short
+	}
+	return eviction.Half
 }
 
 // probe decides on all limits of a call, completes the verdict, and stores nothing. In a policy, a

@@ -27,7 +27,8 @@ const maxLoggedBytes = 1024
 // record logs the changes that a command has made, in one line. It does so before the reply leaves, so
 // that a crash cannot lose the line of a change that was answered.
 func (s *Service) record(command string, call Call, changes []string) {
-	s.log.Notice("%s %s: %s", command, describeCall(call), strings.Join(changes, "; "))
+	e, _ := s.on(&call.Key)
+	logAfterwards(e, s.log.Notice, command+" "+describeCall(call)+": "+strings.Join(changes, "; "))
 }
 
 func describeCall(call Call) string {

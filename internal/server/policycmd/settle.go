@@ -33,7 +33,7 @@ func (s *Service) settle(w *worker, r *Request, v *verdict, state ticketState) e
 				_ = c.decidePlace(i, 0)
 			} else if further != 0 || d.Limited || c.rule != nil {
 				// With 0 this only reads: the wait for the next token, or a key that another rule has refunded.
-				debit(c.engine, req, s.lateQuantity(c, i, further, t.age), t.age, d)
+				c.write(i, func() { debit(c.engine, req, s.lateQuantity(c, i, further, t.age), t.age, d) })
 			}
 		}
 	}
@@ -72,7 +72,7 @@ func (s *Service) correctHold(w *worker, c *Check, h *limitstate.Hold, atNanos, 
 			age = noAge // Refundable knows more than a charge with an age can guess
 		}
 	}
-	debit(c.engine, req, quantity, age, d)
+	c.engine.IfRoom(func() { debit(c.engine, req, quantity, age, d) }) // only a shadow limit can need any
 }
 
 // counterOf returns the counter of a hold, and where to put a decision on it: the triple's own if that
@@ -160,10 +160,12 @@ func (s *Service) closeOther(head *record, key engine.Key) {
 		s.closeRecord(key)
 		return
 	}
-	s.closing.Lock()
-	defer s.closing.Unlock()
-	s.unclosed = append(s.unclosed, key)
-	s.hasUnclosed.Store(true)
+	s.shards.EngineOf(head.key).Afterwards(func() {
+		s.closing.Lock()
+		defer s.closing.Unlock()
+		s.unclosed = append(s.unclosed, key)
+		s.hasUnclosed.Store(true)
+	})
 }
 
 func (s *Service) closeRecord(key engine.Key) {

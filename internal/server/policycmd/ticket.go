@@ -123,24 +123,27 @@ func (rec *record) tripleOf(c *Check) int {
 }
 
 // book carries out CL.RESERVE or CL.SETTLE. The AOF skips none of its changes, or after a crash a
-// ticket could give back tokens that its counter lacks. refusal is as in Call.
-func (s *Service) book(w *worker, r *Request, v *verdict, refusal error) error {
+// ticket could give back tokens that its counter lacks. An open ticket is renewed and settled however full
+// the server is.
+func (s *Service) book(w *worker, r *Request, v *verdict) error {
 	state, err := s.readTicket(&r.ticket)
 	if err != nil {
 		return err
 	}
-	if state == unknown && refusal != nil {
-		return refusal
-	}
-	if state == open {
-		s.dropResetHolds(r)
-	}
-	s.skipNothing(r.ticket.records, func() {
+	carryOut := func() {
 		if r.verb == Reserve {
 			err = s.reserve(w, r, v, state)
 		} else {
 			err = s.settle(w, r, v, state)
 		}
+	}
+	s.skipNothing(r.ticket.records, func() {
+		if state != open {
+			carryOut()
+			return
+		}
+		s.dropResetHolds(r)
+		w.shard.Engine().Excuse(engine.Never, carryOut)
 	})
 	return err
 }

@@ -187,7 +187,7 @@ func (s *Service) Triples(verb Verb, call Call, out *resp.Writer) (err error) {
 	case verb == MCheck:
 		err = s.decide(w, r.checks, &v)
 	default:
-		err = s.book(w, r, &v, call.Refusal)
+		err = s.book(w, r, &v)
 	}
 	if w.counterChanges += e.ChangeCount() - before; err == nil {
 		writeReply(out, &v, r.checks)

@@ -19,7 +19,7 @@ const (
 	fixedBytes     = 17
 	maxHeaderBytes = fixedBytes + 2*binary.MaxVarintLen16
 	stringFlag     = 0x80
-	levelShift     = 5
+	levelShift     = 4
 
 	// MaxBytes is the most that the key and the data of an entry may have together. Longer ones could
 	// leave half of each slab unused.
@@ -28,7 +28,7 @@ const (
 
 // An Entry is a key with its value.
 type Entry struct {
-	DB       int // below 32
+	DB       int // below 16
 	Level    eviction.Level
 	Hash     uint64
 	Deadline int64 // a TAT, or the expiry of a string

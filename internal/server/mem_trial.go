@@ -1,0 +1,133 @@
+package server
+
+import (
+	"slices"
+
+	"github.com/cellserver/cellserver/internal/command"
+	"github.com/cellserver/cellserver/internal/engine"
+	"github.com/cellserver/cellserver/resp"
+)
+
+// This file runs commands under a shortage of memory. Only its outcome shows whether a call needs room:
+// it may be over its limit, or find its key there. So each runs in an engine.Trial, and gets OOM if that
+// has to be undone. A transaction or a script is one trial, and so is never left half done.
+
+// lengthens has the commands that add no key, but can make a short key a long one.
+var lengthens = []string{"expire", "pexpire", "expireat", "pexpireat", "persist", "getex"}
+
+func mayAdd(row *command.Command) bool {
+	return row.Has(command.DenyOOM) || slices.Contains(lengthens, row.FullName())
+}
+
+// isScript reports whether a command runs a script that may write.
+func (c *operation) isScript() bool { return c.Name == "eval" || c.Name == "evalsha" }
+
+// harmless has the commands without keys that change nothing, but lack the flag ReadOnly.
+var harmless = []string{"ping", "echo", "time", "info", "select", "unwatch", "eval_ro", "evalsha_ro"}
+
+// isUndoable reports whether a trial can take back all that a command does. A script judges its commands itself.
+func (c *operation) isUndoable() bool {
+	return c.keyed != nil || c.decide != nil || c.Has(command.ReadOnly) || c.isScript() || slices.Contains(harmless, c.Name)
+}
+
+// mayNeedRoom reports whether a call needs a trial. The usual calls of known callers do without.
+func (l *loop) mayNeedRoom(c *call, e *engine.Engine) bool {
+	switch {
+	case !c.command.mayAdd || l.isJudgedWhole:
+		return false
+	case c.command.decide != nil:
+		return e.MayNeedRoom(&c.key, &c.limit)
+	case c.check != nil:
+		return l.server.policies.MayNeedRoom(c.check)
+	case c.several != nil:
+		return slices.ContainsFunc(c.several, func(r engine.Request) bool { return e.MayNeedRoom(&r.Key, &r.Limit) })
+	}
+	return true
+}
+
+// beginTrial begins one for a call whose first key is in that engine, and returns false if it needs none.
+func (l *loop) beginTrial(c *call, e *engine.Engine) bool {
+	if !l.mayNeedRoom(c, e) {
+		return false
+	}
+	if l.holds != nil {
+		l.beginTrialOfStep()
+		return true
+	}
+	l.room.trial.Begin(l.room.shortage)
+	l.room.trial.Join(e)
+	return true
+}
+
+// beginTrialOfStep begins a trial on all shards that the loop holds.
+func (l *loop) beginTrialOfStep() {
+	l.room.trial.Begin(l.room.shortage)
+	for i, isHeld := range l.holds {
+		if isHeld {
+			l.room.trial.Join(l.server.shards.At(i).Engine())
+		}
+	}
+}
+
+// endTrial reports whether the changes are kept.
+func (l *loop) endTrial() (fits bool) {
+	if fits = l.room.trial.End(); !fits {
+		l.server.maxmemory.refused.Add(1)
+	}
+	return fits
+}
+
+// asWhole runs the commands of a transaction or a script, and returns false if they are undone. Within
+// another such step, that one decides. Without isTried, they take the room that they need.
+func (l *loop) asWhole(isTried bool, run func()) (fits bool) {
+	if l.room.shortage == engine.NoShortage || l.isJudgedWhole {
+		run()
+		return true
+	}
+	if isTried {
+		l.beginTrialOfStep()
+	}
+	l.isJudgedWhole = true
+	run()
+	l.isJudgedWhole = false
+	return !l.room.trial.IsOpen() || l.endTrial()
+}
+
+const errExecFull = "EXECABORT Transaction discarded because of: " + errOOM
+
+// runIfRoom is runQueued for a transaction that may lack room. One that cannot be undone is judged at its
+// start, and may use the room of known callers.
+func (l *loop) runIfRoom(c *conn, t *transaction, w *resp.Writer) {
+	if l.room.shortage == engine.NoShortage {
+		l.runQueued(c, t, w)
+		return
+	}
+	adds := slices.ContainsFunc(t.commands, func(q queuedCommand) bool { return q.command.mayAdd || q.command.isScript() })
+	isFinal := slices.ContainsFunc(t.commands, func(q queuedCommand) bool { return !q.command.isUndoable() })
+	if adds && isFinal && l.room.shortage >= engine.ForKnownCallers {
+		l.server.maxmemory.refused.Add(1)
+		w.Error(errExecFull.Error())
+		return
+	}
+	start, db := len(w.Buf), c.db
+	if !l.asWhole(adds && !isFinal, func() { l.runQueued(c, t, w) }) {
+		w.Buf, c.db = w.Buf[:start], db
+		w.Error(errExecFull.Error())
+	}
+}
+
+// judgeMemory refuses the commands of a script whose trial has failed. A command that cannot be undone,
+// such as PUBLISH, ends the trial if keys have been changed: the script fails there, or else may finish.
+func judgeMemory(l *loop, _ *conn, cmd *operation, words [][]byte, _ way) error {
+	trial := &l.room.trial
+	switch {
+	case !trial.IsOpen() && cmd.Has(command.DenyOOM) && l.fillsMemory(words), trial.HasFailed():
+		return errOOM
+	case !trial.IsOpen() || cmd.isUndoable() || !trial.HasWrites() && !cmd.Has(command.Write):
+		return nil
+	case !trial.Fits():
+		return errOOM
+	}
+	l.endTrial()
+	return nil
+}

@@ -1,0 +1,51 @@
+package policycmd
+
+import (
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/engine"
+)
+
+// This file has what the commands do differently while memory is short. The server then runs them in an
+// engine.Trial, which undoes a call that needs more room than there is.
+
+// MayNeedRoom reports whether a prepared call needs a trial.
+func (s *Service) MayNeedRoom(c *Check) bool {
+	if c.whole != nil || !s.IsPlain(c) {
+		return true
+	}
+	for i := range c.limits {
+		if r := &c.requests[i]; c.limits[i].Ban > 0 || c.engine.MayNeedRoom(&r.Key, &r.Limit) {
+			return true
+		}
+	}
+	return false
+}
+
+// findRoom reports whether the counters of a call that has passed have room, before any is written or
+// counted. A reservation needs that even for an estimate of 0, since its settlement is never refused.
+func findRoom(checks []*Check) bool {
+	for _, c := range checks {
+		reserves := c.whole != nil && c.whole.verb == Reserve
+		for i := range c.limits {
+			l, writes := &c.limits[i], reserves || c.decisions[i].Write == gcra.Store
+			if writes && !l.Shadow && !l.Concurrent && !c.engine.FindsRoom(&c.requests[i]) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// write runs the change of the i-th limit. A shadow limit refuses no call, so it counts nothing if it lacks room.
+func (c *Check) write(i int, change func()) {
+	if !c.limits[i].Shadow {
+		change()
+	} else if !c.engine.IfRoom(change) {
+		c.decisions[i].Write = gcra.Keep
+	}
+}
+
+// logAfterwards writes a line to the log, unless the change that it tells of is undone.
+func logAfterwards(e *engine.Engine, log func(format string, args ...any), line string) {
+	e.Afterwards(func() { log("%s", line) })
+}
