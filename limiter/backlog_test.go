@@ -174,7 +174,7 @@ func TestBacklogIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore("a:1", "b:1")
 		l, r := f.limiter(t, Config{MaxLocalBytes: minLocalBytes})
-		f.answerAll("-OOM")
+		f.answerAll(storeFails)
 		callFor(l, time.Second, f.limitAt("a:1", ample))
 		const keys = 3000
 		of := func(i int) Limit { return with(daily, func(l *Limit) { l.Key = fmt.Sprint(i) }) }

@@ -64,8 +64,8 @@ type Config struct {
 
 	// MaxLocalBytes bounds the memory for decisions made in process. When it runs short, the keys
 	// that were used least are forgotten. A sixteenth of it is for the store's last answers, a
-	// sixteenth for charges that wait for the store, and half as much for how identities stood in
-	// policies. The default is 64 MiB, and the minimum 8 MiB.
+	// sixteenth for charges that wait for the store, as much for those that a full store has refused,
+	// and half as much for how identities stood in policies. The default is 64 MiB, and the minimum 8 MiB.
 	MaxLocalBytes int
 
 	// DisableDenyCache has the store asked even about a call that it refused a moment ago. Without

@@ -60,9 +60,9 @@ func TestFailClosedStopsWaitingForASilentStore(t *testing.T) {
 func TestPermitsPassTheBreaker(t *testing.T) {
 	for name, fault := range map[string]func(*fakeStore){
 		"slow": func(f *fakeStore) { f.latency = 20 * time.Millisecond },
-		"full": func(f *fakeStore) {
+		"failing": func(f *fakeStore) {
 			f.intercept = func(_ string, args []string) string {
-				return map[string]string{"CL.PTHROTTLE": "-OOM", "CL.ACQUIRE": "-OOM"}[args[0]]
+				return map[string]string{"CL.PTHROTTLE": "-MISCONF", "CL.ACQUIRE": "-MISCONF"}[args[0]]
 			}
 		},
 	} {
@@ -123,7 +123,7 @@ func TestStalledLogDelaysNoCall(t *testing.T) {
 			for _, step := range []struct {
 				reply string
 				want  Source
-			}{{"-OOM", SourceLocal}, {"", SourceStore}} {
+			}{{storeFails, SourceLocal}, {"", SourceStore}} {
 				f.answerAll(step.reply)
 				for range 4 {
 					time.Sleep(100 * time.Millisecond)

@@ -29,7 +29,7 @@ type logger struct {
 	queue         chan slog.Record
 	stop, stopped chan struct{}
 
-	nextInvalid, nextRejected, nextDropped, nextPlaceLost atomic.Int64 // instants before which these are not logged again
+	nextInvalid, nextRejected, nextNoRoom, nextDropped, nextPlaceLost atomic.Int64 // instants before which these are not logged again
 
 	toldOfTriples, toldOfLost, toldOfSchedule, toldOfBareCost atomic.Bool
 }
@@ -103,6 +103,13 @@ func (l *logger) rejected(now time.Duration, err error) {
 	l.watch.Fault(err)
 	if due(&l.nextRejected, now) {
 		l.log(slog.LevelError, "limiter: the store rejects a command", "error", err)
+	}
+}
+
+func (l *logger) noRoom(now time.Duration, err error) {
+	l.watch.Fault(err)
+	if due(&l.nextNoRoom, now) {
+		l.log(slog.LevelError, "limiter: the store is full, so failure modes decide the calls that need more of its memory", "error", err)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,8 +35,9 @@ type outageFile struct {
 
 type outageStep struct {
 	Store, Reply, Error           string
-	NoTickets                     bool  `json:"no_tickets"`
-	AdvanceMs                     int64 `json:"advance_ms"`
+	ErrorFor                      string `json:"error_for"`
+	NoTickets                     bool   `json:"no_tickets"`
+	AdvanceMs                     int64  `json:"advance_ms"`
 	Check, Reserve, Charge, Reset []string
 	Settle                        json.RawMessage
 	Key                           string
@@ -223,7 +225,8 @@ func (r *outageRun) setStore(step outageStep) {
 }
 
 func (r *outageRun) answer(step outageStep, args []string) string {
-	if step.Error != "" {
+	command, _, _ := strings.Cut(strings.ToUpper(strings.Join(args, " ")), " AGO ")
+	if step.Error != "" && regexp.MustCompile(step.ErrorFor).MatchString(command) {
 		return "-" + step.Error
 	}
 	switch {

@@ -145,7 +145,7 @@ func (r *renewal) send(ctx context.Context) (held bool, lease time.Duration, err
 	}
 	call.Start()
 	integers, err := l.remote.wait(ctx, call, l.now()+l.longTimeout(), store.PolicyIntegers)
-	r.written = r.written || err == nil || call.Written() && !store.Permanent(err)
+	r.written = r.written || err == nil || call.MayHoldTicket(err)
 	if err != nil {
 		return false, 0, err
 	}

@@ -114,6 +114,8 @@ func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Durat
 	case call.Args[0] == "CL.PTHROTTLE" && errors.Is(err, ErrUnsupported):
 		// The caller may get by with an older command.
 	case outbox.Handles(call, err):
+	case err != nil && store.NoRoom(err):
+		r.log.noRoom(r.now(), err)
 	case err != nil && store.Rejected(err):
 		r.rejected.Note(policyError(err), r.now())
 		r.log.rejected(r.now(), err)

@@ -9,7 +9,7 @@ import (
 
 // This file keeps a Permit's places in the store. Unlike a charge, CL.RENEW and CL.RELEASE may be
 // repeated, and a renewal that arrives after the release does nothing. They ignore the breaker: a store
-// that is full, or too slow for decisions, still serves them.
+// that is too slow for decisions still serves them.
 
 const (
 	// renewalsPerTTL leaves two thirds of the TTL for trying again.

@@ -81,7 +81,7 @@ func (s *step) askTriples(ctx context.Context, ttl time.Duration) error {
 		s.state = open
 	case err == nil:
 		s.state = ended
-	case call.Written() && !store.Permanent(err):
+	case call.MayHoldTicket(err):
 		s.state = unconfirmed
 	default:
 		s.state = unsent

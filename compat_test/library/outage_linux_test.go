@@ -55,10 +55,6 @@ var storeOutages = map[string]func(t *testing.T) storeOutage{
 		return outageByCommands(t, harness.StartSingleStore(t), "READONLY",
 			[]any{"REPLICAOF", "127.0.0.1", testenv.FreePort(t)}, []any{"REPLICAOF", "NO", "ONE"})
 	},
-	"OOM": func(t *testing.T) storeOutage {
-		return outageByCommands(t, harness.StartSingleStore(t, "--maxmemory", "0"), "OOM",
-			[]any{"CONFIG", "SET", "maxmemory", 1}, []any{"CONFIG", "SET", "maxmemory", 0})
-	},
 	"NOREPLICAS": func(t *testing.T) storeOutage {
 		return outageByCommands(t, harness.StartSingleStore(t), "NOREPLICAS",
 			[]any{"CONFIG", "SET", "min-replicas-to-write", 1}, []any{"CONFIG", "SET", "min-replicas-to-write", 0})

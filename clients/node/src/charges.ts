@@ -1,6 +1,6 @@
 // Sends plain charges and refunds, each at most once. One that certainly has not reached the store
 // is kept. Times are Unix milliseconds.
-import { Rejection, StoreError, Unanswered } from './error.js'
+import { NoRoom, Rejection, StoreError, Unanswered } from './error.js'
 import type { Outbox, Debt, Delivery } from './outbox.js'
 
 /** Bounds the parts of different ages that are kept for one key. */
@@ -42,19 +42,27 @@ export function sendCharge(outbox: Outbox, charge: Charge, agoMs: number, timeou
     // It cannot be sent again, so only its late reply can tell whether it is lost.
     if (error instanceof Unanswered) outbox.await(debt, error.late(), failed)
     else if (error instanceof Rejection) debt.drop(error)
-    else keepCharge(outbox, charge)
+    else keepCharge(outbox, charge, error)
   }
-  const reply = charge.send(charge.tokens, agoMs, { timeoutMs, probes: 'never', atMostOnce: true })
+  // A full store would accept a refund, find nothing to give back, and get the whole charge later.
+  const reply = charge.tokens < 0 && outbox.isRefused(idOf(charge))
+    ? Promise.reject(new NoRoom('OOM', 'OOM the refund waits behind a charge for which the store had no memory'))
+    : charge.send(charge.tokens, agoMs, { timeoutMs, probes: 'never', atMostOnce: true })
   outbox.await(debt, reply, failed)
   return reply
 }
 
-export function keepCharge(outbox: Outbox, charge: Charge): void {
+/** cause is the error of the last attempt to send it, if there was one. */
+export function keepCharge(outbox: Outbox, charge: Charge, cause?: StoreError): void {
   if (charge.tokens === 0) return
-  const id = `charges ${charge.account} ${charge.group}`
-  const kept = outbox.get(id)
+  const id = idOf(charge)
+  const kept = outbox.get(id, cause)
   if (kept instanceof Charges) kept.add(charge)
-  else outbox.keep(id, new Charges(outbox, charge))
+  else outbox.keep(id, new Charges(outbox, charge), cause)
+}
+
+function idOf({ account, group }: Charge): string {
+  return `charges ${account} ${group}`
 }
 
 /** The charges of one account and group. */
@@ -95,11 +103,13 @@ class Charges implements Debt {
     return this.#parts.length > 0
   }
 
-  /** Refunds go last, since they may be for the tokens of a part with a later time. */
+  /** Refunds wait for the next batch, since they may be for the tokens of these charges. */
   send(timeoutMs: number): Promise<unknown> {
     const now = Date.now()
-    const parts = [...this.#parts].sort((a, b) => Math.sign(b.tokens) - Math.sign(a.tokens))
-    return Promise.all(parts.map(part => {
+    const charges = this.#parts.filter(({ tokens }) => tokens > 0)
+    const ready = charges.length > 0 ? charges : this.#parts
+    for (const part of this.#parts) if (!ready.includes(part)) keepCharge(this.#outbox, { ...this.#latest, ...part })
+    return Promise.all(ready.map(part => {
       const due = this.#due(part, now)
       return sendCharge(this.#outbox, { ...this.#latest, ...due }, Math.max(0, now - due.at), timeoutMs)
     }))

@@ -3,9 +3,9 @@ export class StoreError extends Error {
   override readonly name = 'StoreError'
 
   /**
-   * @param code The first word of an error reply, such as NOPERM; a system's code, such as
-   * ECONNREFUSED; or TIMEOUT, DISCONNECTED, CLOSED or MISCONFIGURED. A dropped charge can also have
-   * EXPIRED or FULL.
+   * @param code The first word of an error reply, such as NOPERM, or OOM also for ERR OOM; a system's
+   * code, such as ECONNREFUSED; or TIMEOUT, DISCONNECTED, CLOSED or MISCONFIGURED. A dropped charge can
+   * also have EXPIRED or FULL.
    */
   constructor(readonly code: string, message: string) {
     super(message)
@@ -31,6 +31,9 @@ export class ErrorReply extends StoreError {}
 
 /** An error reply that the same command would get again. */
 export class Rejection extends ErrorReply {}
+
+/** Says that the server is full. It still runs the commands that need no new memory. Its code is OOM. */
+export class NoRoom extends ErrorReply {}
 
 /** The error of a command that was written, so that it may yet take effect. */
 export class Unanswered extends StoreError {
@@ -71,6 +74,7 @@ export function isReply(cause: unknown): boolean {
 /** Returns the error for an error reply to a call, as opposed to one in a handshake. */
 export function replyError(address: string, cause: unknown): StoreError {
   const error = storeError(address, cause)
+  if (/^(?:ERR )?OOM /.test((cause as Error).message)) return new NoRoom('OOM', error.message)
   error.message = reworded(error.message)
   return new (REJECTIONS.includes(error.code) ? Rejection : ErrorReply)(error.code, error.message)
 }

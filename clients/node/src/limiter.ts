@@ -32,7 +32,7 @@ export interface LimiterOptions {
   prefix?: string
   /** The part of each limit, from 0.0001 to 1, that this process grants in an outage. */
   localShare?: number
-  /** How many counts are remembered for an outage, and how many callers with assignments or bans. */
+  /** How many last answers are remembered for an outage, how many other counts, and how many callers with assignments or bans. */
   maxLocalKeys?: number
   /** Is told when the store fails and recovers. The default is console. */
   logger?: Logger

@@ -27,14 +27,16 @@ export const PLACE_RETRY_MS = 1000
 /** A count goes on from the store's last answer, so that an outage gives no caller a fresh allowance. */
 export class LocalCounts {
   readonly #usages: Table<Usage>
+  /** The keys without an answer are apart, so that a flood which a full store refuses displaces no answer. */
+  readonly #unanswered: Table<Usage>
   /** The open reservations of this process, by their caller and policy. */
   readonly #places = new Map<string, Set<object>>()
   readonly #share: number
 
   /** share is the part of each limit that this process grants. */
   constructor(maxKeys: number, share: number) {
-    this.#usages = new Table(maxKeys, ({ rule, tally, used, resetAt }, now) =>
-      (tally?.used(rule, now) ?? (now < resetAt ? used : 0)) / rule.burst)
+    this.#usages = new Table(maxKeys, shareUsed)
+    this.#unanswered = new Table(maxKeys, shareUsed)
     this.#share = share
   }
 
@@ -51,7 +53,11 @@ export class LocalCounts {
     }
     // Changing an entry in place spares the collector, and a second look-up.
     let usage = this.#usages.get(key)
-    if (!usage) this.#usages.set(key, (usage = unused(rule, now)))
+    if (!usage) {
+      usage = this.#unanswered.get(key) ?? unused(rule, now)
+      this.#unanswered.delete(key)
+      this.#usages.set(key, usage)
+    }
     usage.rule = rule
     usage.at = now
     usage.used = used
@@ -63,12 +69,13 @@ export class LocalCounts {
 
   /** Returns when the store last answered for a key, if that was under this rule, and otherwise 0. */
   answeredAt(key: string, rule: Rule): number {
-    const usage = this.#usages.get(key)
+    const usage = this.#usages.get(key) ?? this.#unanswered.get(key)
     return usage?.rule.text === rule.text ? usage.at : 0
   }
 
   forget(key: string): void {
     this.#usages.delete(key)
+    this.#unanswered.delete(key)
     this.#places.delete(key)
   }
 
@@ -111,7 +118,8 @@ export class LocalCounts {
   #count(counter: Counter, rule: Rule, take: boolean, overdraw: boolean, now: number, agoMs: number): Status {
     // Under a share, tokens weigh more. A call that the whole limit could allow still fits.
     const weigh = (tokens: number) => Math.min(tokens / this.#share, Math.max(tokens, rule.burst))
-    const usage = this.#usages.get(counter.key) ?? unused(rule, now)
+    const answered = this.#usages.get(counter.key)
+    const usage = answered ?? this.#unanswered.get(counter.key) ?? unused(rule, now)
     const tally = (usage.tally ??= tallyOf(rule, usage))
     const need = weigh(overdraw ? 1 : Math.max(counter.cost, counter.least))
     let used = tally.used(rule, now)
@@ -121,7 +129,7 @@ export class LocalCounts {
       used = tally.used(rule, now)
       if (overdraw) exceeded = used > rule.burst + ROUNDING
       usage.rule = rule
-      this.#usages.set(counter.key, usage)
+      if (!answered) this.#unanswered.set(counter.key, usage)
     }
     const timeUntil = (tokens: number) => (used > tokens ? Math.max(1, Math.ceil(tally.timeUntil(rule, tokens, now))) : 0)
     return {
@@ -131,6 +139,10 @@ export class LocalCounts {
       resetAfterMs: timeUntil(0),
     }
   }
+}
+
+function shareUsed({ rule, tally, used, resetAt }: Usage, now: number): number {
+  return (tally?.used(rule, now) ?? (now < resetAt ? used : 0)) / rule.burst
 }
 
 function unused(rule: Rule, now: number): Usage {

@@ -1,14 +1,19 @@
 // Keeps the charges and settlements that the store has not confirmed, and sends them when it is
 // back. Each one ends confirmed, forgotten by a reset, or reported as dropped.
+//
+// What a full store has refused waits in a second queue with a bound of its own, so that a flood of
+// new callers neither displaces nor delays what the store would take.
 import type { Command, Request } from './connection.js'
 import { waitAtMost } from './deadline.js'
-import { closedError, Rejection, StoreError } from './error.js'
+import { closedError, NoRoom, Rejection, StoreError } from './error.js'
 import { type ExitWatcher, watchExit } from './exit.js'
 import { setTimeout } from './timers.js'
 
 const FLUSH_INTERVAL_MS = 250
 const FLUSH_BATCH = 256
-/** Bounds the memory to a few megabytes, at about the number that the Go library keeps. */
+/** How many refused debts a flush tries, to learn whether the store has room again. */
+const REFUSED_BATCH = 16
+/** Bounds each queue to a few megabytes, at about the number that the Go library keeps. */
 export const MAX_KEPT_CHARGES = 13_000
 
 export type Delivery = Omit<Request, keyof Command>
@@ -26,13 +31,18 @@ export interface Debt {
   drop(cause: StoreError): void
 }
 
+type Queue = Map<string, Debt>
+
 export type OnDropped = (name: string, tokens: number, cause: StoreError) => void
 
 export class Outbox implements ExitWatcher {
   /** How long the store may take for a command that nobody waits for. */
   readonly timeoutMs: number
   readonly #onDropped: OnDropped
-  readonly #kept = new Map<string, Debt>()
+  /** Those that wait for the store to answer. */
+  readonly #waiting: Queue = new Map()
+  /** Those that wait for a full store to have room. */
+  readonly #refused: Queue = new Map()
   /** Those that wait for a reply, each with the end of its wait. */
   readonly #inFlight = new Map<Debt, Promise<void>>()
   #flushDue = false
@@ -45,21 +55,31 @@ export class Outbox implements ExitWatcher {
   }
 
   get isEmpty(): boolean {
-    return this.#kept.size + this.#inFlight.size === 0
+    return this.#keptCount + this.#inFlight.size === 0
   }
 
-  get(id: string): Debt | undefined {
-    return this.#kept.get(id)
+  get #keptCount(): number {
+    return this.#waiting.size + this.#refused.size
   }
 
-  /** Keeps a debt under an ID that no other kept one has. */
-  keep(id: string, debt: Debt): void {
+  isRefused(id: string): boolean {
+    return this.#refused.has(id)
+  }
+
+  /** Returns the debt that keep would replace. */
+  get(id: string, cause?: StoreError): Debt | undefined {
+    return this.#queueFor(id, cause).get(id)
+  }
+
+  /** Keeps a debt for whose ID get has none. cause is the error of the last attempt to send it. */
+  keep(id: string, debt: Debt, cause?: StoreError): void {
+    const queue = this.#queueFor(id, cause)
     if (this.#closed) {
       debt.drop(this.#closed)
-    } else if (this.#kept.size >= MAX_KEPT_CHARGES) {
+    } else if (queue.size >= MAX_KEPT_CHARGES) {
       debt.drop(new StoreError('FULL', 'too many charges wait for the store'))
     } else {
-      this.#kept.set(id, debt)
+      queue.set(id, debt)
       this.#triedBeforeExit = false
       this.#update()
     }
@@ -83,7 +103,9 @@ export class Outbox implements ExitWatcher {
 
   /** Forgets the tokens of an account that is reset. */
   forget(account: string): void {
-    for (const [id, debt] of this.#kept) if (!debt.forget(account)) this.#kept.delete(id)
+    for (const queue of [this.#waiting, this.#refused]) {
+      for (const [id, debt] of queue) if (!debt.forget(account)) queue.delete(id)
+    }
     for (const debt of this.#inFlight.keys()) if (!debt.forget(account)) this.#inFlight.delete(debt)
     this.#update()
   }
@@ -97,8 +119,9 @@ export class Outbox implements ExitWatcher {
   /** Drops what is left, and all that is kept from now on. */
   close(reason = 'the Limiter was closed'): void {
     this.#closed = closedError()
-    const left = [...this.#kept.values(), ...this.#inFlight.keys()]
-    this.#kept.clear()
+    const left = [...this.#waiting.values(), ...this.#refused.values(), ...this.#inFlight.keys()]
+    this.#waiting.clear()
+    this.#refused.clear()
     this.#inFlight.clear()
     this.#update()
     // The log has only the first of these, so that must tell how many there are.
@@ -106,18 +129,16 @@ export class Outbox implements ExitWatcher {
     for (const debt of left) debt.drop(cause)
   }
 
-  /** Sends debts until none is left or a batch gets nowhere, and reports whether none is left. */
+  /** Sends debts until none is left or a batch gets nowhere, and reports whether the store has answered all. */
   async flush(last = false): Promise<boolean> {
-    for (let progress = true; progress && this.#kept.size > 0;) {
-      const batch: Promise<boolean>[] = []
-      for (const [id, debt] of [...this.#kept]) {
-        // The last attempt tries all, or those for a node that is down could fill its only batch.
-        if (batch.push(this.#sendKept(id, debt, last)) === FLUSH_BATCH && !last) break
-      }
-      progress = (await Promise.all(batch)).includes(true)
+    // The last attempt tries all, or those for a node that is down could fill its only batch.
+    const fullBatch = last ? Infinity : FLUSH_BATCH
+    for (let size = last ? Infinity : REFUSED_BATCH; ; size = fullBatch) {
+      while (await this.#sendBatch(this.#waiting, fullBatch, last));
+      if (!await this.#sendBatch(this.#refused, size, last)) break
     }
     this.#update()
-    return this.#kept.size === 0
+    return this.#waiting.size === 0
   }
 
   beforeExit(): void {
@@ -133,22 +154,34 @@ export class Outbox implements ExitWatcher {
     while (this.#inFlight.size > 0) await Promise.all(this.#inFlight.values())
   }
 
-  /** Reports whether the debt is done with. It stays kept, and can grow, until the store answers. */
-  async #sendKept(id: string, debt: Debt, last: boolean): Promise<boolean> {
+  #queueFor(id: string, cause: StoreError | undefined): Queue {
+    return cause instanceof NoRoom || this.isRefused(id) ? this.#refused : this.#waiting
+  }
+
+  /** Tries so many debts, and reports whether any has left the queue. */
+  async #sendBatch(queue: Queue, size: number, last: boolean): Promise<boolean> {
+    const batch: Promise<boolean>[] = []
+    for (const [id, debt] of queue) if (batch.push(this.#sendKept(queue, id, debt, last)) === size) break
+    return (await Promise.all(batch)).includes(true)
+  }
+
+  /** Reports whether the debt has left the queue. It stays there, and can grow, until the store answers. */
+  async #sendKept(queue: Queue, id: string, debt: Debt, last: boolean): Promise<boolean> {
     let failure: StoreError | undefined
     try {
       // The debt itself must not try the store: once it gets no reply, it may be lost.
       await debt.probe({ timeoutMs: this.timeoutMs, background: !last, probes: last ? 'always' : undefined })
     } catch (error) {
-      failure = error as StoreError
+      if (!(error instanceof NoRoom)) failure = error as StoreError // only the debt can tell whether it needs memory
     }
-    if (this.#kept.get(id) !== debt) return true
-    this.#kept.delete(id)
+    if (queue.get(id) !== debt) return true
+    queue.delete(id)
     if (failure instanceof Rejection) {
       debt.drop(failure)
     } else if (debt.prune(Date.now())) {
-      if (!failure) return debt.send(this.timeoutMs).then(() => true, () => false)
-      this.#kept.set(id, debt) // at the end, so that those for other nodes get their turn
+      const changedQueue = (error: unknown) => error instanceof NoRoom && queue === this.#waiting
+      if (!failure) return debt.send(this.timeoutMs).then(() => true, changedQueue)
+      queue.set(id, debt) // at the end, so that those for other nodes get their turn
       return false
     }
     return true
@@ -157,7 +190,7 @@ export class Outbox implements ExitWatcher {
   /** Has the timer run, and the end of the process watched, only while there are debts. */
   #update(): void {
     watchExit(this, !this.isEmpty)
-    if (this.#flushDue || this.#kept.size === 0) return
+    if (this.#flushDue || this.#keptCount === 0) return
     this.#flushDue = true
     setTimeout(() => void this.flush().then(() => {
       this.#flushDue = false

@@ -87,7 +87,7 @@ export class Settlement implements Debt {
       if (this.#writtenAt === undefined && (lacksCommand(error) || error.code === 'CROSSSLOT')) this.#giveUpTicket(error)
       else if (this.#leaveOutRejected(error)) rest = this.send(timeoutMs).catch(() => undefined)
       else if (error instanceof Rejection) this.drop(error)
-      else this.#keep()
+      else this.#keep(error)
     })
     return reply.catch(async (error: unknown) => {
       await rest
@@ -124,9 +124,9 @@ export class Settlement implements Debt {
   }
 
   /** Of two charges with one ID, the store would take only the first. */
-  #keep(): void {
+  #keep(cause: StoreError): void {
     const id = `settlement ${this.#ticket.name} ${this.#entries[0].account}`
-    if (!this.#outbox.get(id)) this.#outbox.keep(id, this)
+    if (!this.#outbox.get(id, cause)) this.#outbox.keep(id, this, cause)
   }
 
   #giveUpTicket(cause: StoreError): void {

@@ -2,7 +2,7 @@
 import { type Accounts, isUnlimited } from './accounts.js'
 import { keepCharge } from './charges.js'
 import type { Decision } from './decision.js'
-import { ErrorReply, lacksCommand, needsReserve, needsReserveError, Rejection, StoreError, Unanswered } from './error.js'
+import { ErrorReply, lacksCommand, needsReserve, needsReserveError, NoRoom, Rejection, StoreError, Unanswered } from './error.js'
 import { isPolicy, type Item } from './limits.js'
 import type { Parts } from './parts.js'
 import { type Reply, shortestLease } from './policies.js'
@@ -87,8 +87,9 @@ export class Step {
     try {
       reply = await store.send({ command: 'cl.reserve', args, key: triples[0], timeoutMs, signal }) as Reply
     } catch (error) {
-      // A rejected command has taken nothing, and its settlement would be rejected as well.
-      const inDoubt = error instanceof Unanswered || (error instanceof ErrorReply && !(error instanceof Rejection))
+      // Such a command has taken nothing, and its settlement would get the same error.
+      const refused = error instanceof Rejection || error instanceof NoRoom
+      const inDoubt = error instanceof Unanswered || (error instanceof ErrorReply && !refused)
       if (inDoubt) this.#state = 'unconfirmed'
       throw error
     }

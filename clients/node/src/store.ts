@@ -18,6 +18,8 @@ const NEXT_SERVER_DELAY_MS = 100
 const NEXT_SENTINEL_DELAY_MS = 300
 export const CONNECT_TIMEOUT_MS = 1000
 const MAX_REDIRECTS = 16
+/** The codes of errors that give no reason to read the topology again. */
+const FROM_THE_RIGHT_MASTER = ['ERR', 'NOPERM', 'ASK', 'OOM']
 
 /** Fails the commands that were about to go to a master which may have been replaced. */
 class MasterLost extends StoreError {}
@@ -96,7 +98,7 @@ export class Store {
           continue
         }
         const nodeIsUnknown = / \?:\d+$/.test(message) // as a redirection says it
-        if (nodeIsUnknown || (code !== 'ERR' && code !== 'NOPERM' && code !== 'ASK')) this.#stale = true
+        if (nodeIsUnknown || !FROM_THE_RIGHT_MASTER.includes(code)) this.#stale = true
         if (code === 'READONLY' || code === 'MASTERDOWN') this.#demoted = address
         if ((code === 'MOVED' || code === 'ASK') && !nodeIsUnknown && redirects++ < MAX_REDIRECTS) {
           address = announced(message.slice(message.lastIndexOf(' ') + 1), address)

@@ -4,6 +4,7 @@ import net from 'node:net'
 import { describe, test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { inspect } from 'node:util'
+import { Connection } from '../dist/connection.js'
 import { connected, countAllowed, freePort, inTurn, newLimiter, root, run, startServer, times, until } from './harness.mjs'
 
 const limit = { name: 'api', rule: '1000/1d log' }
@@ -162,4 +163,17 @@ test('a busy event loop is not a failed store', async t => {
     block()
     assert.equal((await decision).error, undefined, phase)
   }
+})
+
+test('OOM is logged once, and does not have the topology read again', async t => {
+  const server = await startServer(t, ['--maxmemory', 1, '--maxmemory-policy', 'noeviction'])
+  const commands = t.mock.method(Connection.prototype, 'send').mock
+  const limiter = newLimiter(t, server.url)
+  await limiter.reset('a', limit)
+  commands.resetCalls()
+  for (const end = Date.now() + 600; Date.now() < end;) { // two looks at the topology, if it were stale
+    assert.equal((await limiter.charge('a', limit, 1)).error.code, 'OOM')
+  }
+  assert.deepEqual(new Set(commands.calls.map(call => call.arguments[0].command)), new Set(['cl.pdebit']))
+  assert.equal(limiter.lines.filter(line => line.includes('OOM')).length, 1)
 })

@@ -121,3 +121,10 @@ test('a fault is logged once a minute, and its end once', t => {
   const failure = 'cellserver: calls are refused: down'
   assert.deepEqual(lines, [failure, failure, 'cellserver: the store decides again; calls decided without it: 90', failure])
 })
+
+test('a flood of callers without an answer displaces no answer', () => {
+  const local = new LocalCounts(100, 1), of = key => counter('5/day', { key })
+  for (let i = 0; i < 100; i++) remember(local, of(`known ${i}`), 0, 1000, 1000)
+  for (let i = 0; i < 1000; i++) local.decide([of(`made up ${i}`)], false, NOON)
+  for (let i = 0; i < 100; i++) assert.equal(drain(local, [of(`known ${i}`)], 0)[0], 0)
+})

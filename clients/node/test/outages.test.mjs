@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Outbox, MAX_KEPT_CHARGES } from '../dist/outbox.js'
 import { keepCharge } from '../dist/charges.js'
-import { replyError, StoreError, Unanswered } from '../dist/error.js'
+import { NoRoom, replyError, StoreError, Unanswered } from '../dist/error.js'
 import { Store } from '../dist/store.js'
 import { countAllowed, folder, inTurn, newLimiter, root } from './harness.mjs'
 
@@ -45,9 +45,9 @@ class FakeStore {
 
   async #answer({ command, args }) {
     const ofTriples = /^cl\.(mcheck|reserve|settle)$/.test(command)
-    const error = ofTriples && this.state.no_tickets ? `ERR unknown command '${command}'` : this.state.error
-    if (error) throw { name: 'ReplyError', message: error }
     const [, words, ago] = /^(.*?)(?: ago (\d+))?$/.exec([command, ...args].join(' ').toLowerCase())
+    const error = ofTriples && this.state.no_tickets ? `ERR unknown command '${command}'` : this.state.error
+    if (error && new RegExp(this.state.error_for ?? '').test(words.toUpperCase())) throw { name: 'ReplyError', message: error }
     if (/^(del|cl\.reset) /.test(words) || /^cl\.(pdebit|charge) .* -?[1-9]\d*$/.test(words)) this.sent.push({ words, ago })
     if (command === 'cl.settle' && !this.#tickets.has(args[0])) {
       this.#tickets.add(args[0])
@@ -216,4 +216,29 @@ test('the outbox is bounded, and a key in it can still grow', async t => {
   keep('0')
   await Promise.all([outbox.flush(), outbox.flush()])
   assert.deepEqual([dropped, total, outbox.isEmpty], [['one more 1 FULL'], MAX_KEPT_CHARGES + 1, true])
+})
+
+test('refused charges have a bound of their own, delay no other, and are tried a few at a time', async t => {
+  const dropped = []
+  const outbox = new Outbox(100, (name, tokens, cause) => dropped.push(`${name} ${cause.code}`))
+  t.after(() => outbox.close())
+  let [isFull, tries, total] = [true, 0, 0]
+  const keep = account => keepCharge(outbox, {
+    name: account, account, group: '', tokens: 1, most: 9, at: 0, left: tokens => tokens,
+    async send(tokens) {
+      tries += tokens
+      if (tokens && isFull && account !== 'known') throw new NoRoom('OOM', 'full')
+      total += tokens
+    },
+  })
+  for (let i = 0; i < MAX_KEPT_CHARGES; i++) keep(`${i}`)
+  await outbox.flush()
+  tries = 0
+  keep('one more')
+  keep('known')
+  await outbox.flush()
+  assert.deepEqual([dropped, total, tries], [['one more FULL'], 1, 2 + 16])
+  isFull = false
+  await outbox.flush()
+  assert.deepEqual([total, outbox.isEmpty], [MAX_KEPT_CHARGES + 1, true])
 })

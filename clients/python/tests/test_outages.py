@@ -7,6 +7,7 @@ outbox themselves, so nothing depends on the machine's speed.
 import collections
 import json
 import math
+import re
 import socket
 import socketserver
 import tempfile
@@ -64,7 +65,8 @@ class ScriptedStore(socketserver.ThreadingUnixStreamServer):
     def answer(self, words):
         if words[0] == "HELLO":
             return resp(["mode", "standalone"])
-        if "error" in self.step:
+        command = " ".join(words).upper().partition(" AGO ")[0]
+        if "error" in self.step and re.search(self.step.get("error_for", ""), command):
             return f"-{self.step['error']}\r\n".encode()
         if words[0] in ("CL.MCHECK", "CL.RESERVE", "CL.SETTLE"):
             return self.answer_triple(words)

@@ -6,11 +6,13 @@ import subprocess
 import sys
 import threading
 import time
+from unittest import mock
 
 import pytest
 from servers import LONG, eventually, free_port
 
 from cellserver import Limit, Limiter, Policy, _outbox
+from cellserver._call import run
 from cellserver._charge import Charge
 from cellserver._policies import PolicyMemory
 from cellserver._triples import make_triples
@@ -58,6 +60,28 @@ def test_charges_are_sent_without_a_further_call(processes, port, connect, dropp
     assert [used(server, key) for key in (0, 599, 600)] == [14, 7, 0]
     assert dropped == [("budget", 7, "too many keys have charges that wait for the store")]
     eventually(lambda: set(threading.enumerate()) <= before)
+
+
+@pytest.mark.usefixtures("no_thread")
+def test_refused_charges_have_their_own_bound_and_are_tried_a_few_at_a_time(
+    processes, port, connect, dropped
+):
+    server = processes.server(port=port)
+    server.call("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", 1)
+    with connect(max_local_keys=600) as limiter:
+        for key in range(601):
+            assert "OOM" in str(limiter.charge(key, BUDGET, 7).error)
+        outbox = limiter._engine().outbox
+        with mock.patch.object(outbox, "_submit", wraps=outbox._submit) as submit:
+            run(outbox.flush())
+        assert submit.call_count == 16
+        server.kill()
+        eventually(lambda: "refused" in str(limiter.check("known", BUDGET).error))
+        assert limiter.charge("known", BUDGET, 5).error
+        server = processes.server(port=port)
+        eventually(lambda: run(outbox.flush()) or server.call("DBSIZE") == 601)
+    assert [used(server, key) for key in (0, 599, 600, "known")] == [7, 7, 0, 5]
+    assert dropped == [("budget", 7, "too many keys have charges that wait for the store")]
 
 
 @pytest.mark.usefixtures("no_thread")

@@ -22,7 +22,11 @@ const (
 	lateReplyTimeout = 24 * time.Hour
 )
 
-var errNoReply = errors.New("its reply was lost, so the store may or may not have it")
+var (
+	errNoReply = errors.New("its reply was lost, so the store may or may not have it")
+
+	errBehindCharge error = store.ReplyError("OOM the refund waits behind a charge for which the store had no memory")
+)
 
 // A Charge is tokens for one stored key, or for an identity in a policy. They are given back if they
 // are negative.
@@ -55,12 +59,19 @@ func (c *Charge) maxTokens() int64 {
 func (c *Charge) clamp(tokens int64) int64 { return min(max(tokens, -c.maxTokens()), c.maxTokens()) }
 
 // Keep has a charge sent with the next flush that reaches the store.
-func (o *Outbox) Keep(c Charge) {
-	if c.kept != nil {
-		o.keep(c.kept)
-	} else if now := o.now(); c.Tokens != 0 && (c.SendBy == 0 || now < c.SendBy) {
-		o.keep(newSum(c, o.config.Epoch.UnixNano(), now))
+func (o *Outbox) Keep(c Charge) { o.keepCharge(c, nil) }
+
+func (o *Outbox) keepCharge(c Charge, cause error) {
+	if c.kept != nil || c.Tokens != 0 && (c.SendBy == 0 || o.now() < c.SendBy) {
+		o.keep(o.sumOf(c), cause)
 	}
+}
+
+func (o *Outbox) sumOf(c Charge) *sum {
+	if c.kept != nil {
+		return c.kept
+	}
+	return newSum(c, o.config.Epoch.UnixNano(), o.now())
 }
 
 // chargeCommand returns a call that charges so many tokens in place of the charge's own.
@@ -82,11 +93,16 @@ func (o *Outbox) chargeCommand(c Charge, tokens int64) *store.Call {
 type Sending struct {
 	outbox *Outbox
 	charge Charge
-	call   *store.Call
+	call   *store.Call // nil for a refund that is kept without being sent
 }
 
 // Send queues a charge that its key can record. It does not block.
 func (o *Outbox) Send(c Charge) Sending {
+	// A full store would accept the refund, find nothing to give back, and get the whole charge later.
+	if c.Tokens < 0 && c.Name != "" && o.isRefused(o.sumOf(c).id()) {
+		o.keepCharge(c, errBehindCharge)
+		return Sending{}
+	}
 	call := o.chargeCommand(c, c.Tokens)
 	call.Keep = c.SendBy == 0 // else it is not sent if it is still queued when its window ends
 	if c.kept != nil {
@@ -102,6 +118,9 @@ func (o *Outbox) Send(c Charge) Sending {
 // first. After an error the charge is kept, or is reported as dropped.
 func (s Sending) Await(deadline time.Duration, read Reader) error {
 	o, c, call := s.outbox, s.charge, s.call
+	if call == nil {
+		return errBehindCharge
+	}
 	lifetime := o.config.Lifetime
 	ctx := lifetime
 	if c.SendBy != 0 {
@@ -150,7 +169,7 @@ func (s Sending) accountFor(err error) {
 	case s.call.Written() && store.Permanent(err):
 		o.Drop(c, err)
 	default:
-		o.Keep(c)
+		o.keepCharge(c, err)
 	}
 }
 

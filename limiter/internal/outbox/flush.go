@@ -13,6 +13,9 @@ const (
 
 	// FlushBatch is how many debts are tried at once.
 	FlushBatch = 256
+
+	// refusedBatch is how many refused debts a flush tries, to learn whether the store has room again.
+	refusedBatch = 16
 )
 
 // A probe tries the store for a debt. The debt itself must not: without a reply, a charge is lost,
@@ -23,35 +26,45 @@ type probe struct {
 	err  error
 }
 
-// Flush sends what is kept, until nothing is left or a batch gets nowhere.
+// Flush sends what is kept, until nothing is left or a batch gets nowhere. Refused debts go last.
 func (o *Outbox) Flush() {
-	for progress := true; progress; {
-		var replies []func(time.Duration) error
-		for _, p := range o.answered(o.newProbes()) {
-			if d := o.take(p.debt); d != nil {
-				replies = append(replies, d.send(o, p.err))
-			}
+	for size := refusedBatch; ; size = FlushBatch {
+		for o.sendBatch(&o.waiting, FlushBatch) {
 		}
-		progress = false
-		deadline := o.now() + o.config.Timeout
-		for _, await := range replies {
-			err := await(deadline)
-			progress = progress || err == nil || store.Permanent(err)
+		if !o.sendBatch(&o.refused, size) {
+			return
 		}
 	}
 }
 
+// sendBatch tries so many debts, and reports whether any has left the queue.
+func (o *Outbox) sendBatch(q *queue, size int) (progress bool) {
+	var replies []func(time.Duration) error
+	for _, p := range o.answered(o.newProbes(q, size)) {
+		if d := o.take(q, p.debt); d != nil {
+			replies = append(replies, d.send(o, p.err))
+		}
+	}
+	deadline := o.now() + o.config.Timeout
+	for _, await := range replies {
+		err := await(deadline)
+		changedQueue := q == &o.waiting && store.NoRoom(err)
+		progress = progress || err == nil || store.Permanent(err) || changedQueue
+	}
+	return progress
+}
+
 // newProbes chooses a batch at random. Its debts stay kept, where they can grow and Forget finds
 // them. Settlements come first, since a kept refund may be for their tokens.
-func (o *Outbox) newProbes() []probe {
+func (o *Outbox) newProbes(q *queue, size int) []probe {
 	var first, last []probe
 	var reports []func()
 	o.mu.Lock()
-	for id, d := range o.kept {
-		if len(first)+len(last) == FlushBatch {
+	for id, d := range q.debts {
+		if len(first)+len(last) == size {
 			break
 		}
-		report, remains := o.pruneLocked(d)
+		report, remains := q.prune(o, d)
 		if report != nil {
 			reports = append(reports, report)
 		}
@@ -76,9 +89,11 @@ func (o *Outbox) answered(probes []probe) (ready []probe) {
 	deadline := o.now() + o.config.Timeout
 	for _, p := range probes {
 		_, p.err = o.wait(o.config.Lifetime, p.call, deadline)
-		// A store that is full refuses the probe, but settles an open ticket, which frees memory.
-		settlesAnyway := p.call.Triples > 0 && store.Replied(p.err, "OOM")
-		if p.err == nil || p.call.Written() && (store.Permanent(p.err) || settlesAnyway) {
+		// Only the debt itself can tell whether it needs memory. An open ticket's settlement never does.
+		if store.NoRoom(p.err) {
+			p.err = nil
+		}
+		if p.err == nil || p.call.Written() && store.Permanent(p.err) {
 			ready = append(ready, p)
 		}
 		p.call.Release()
@@ -87,13 +102,13 @@ func (o *Outbox) answered(probes []probe) (ready []probe) {
 }
 
 // take removes and returns what is left of a debt, or nil.
-func (o *Outbox) take(which id) (taken debt) {
+func (o *Outbox) take(q *queue, which id) (taken debt) {
 	var report func()
 	o.mu.Lock()
-	if d := o.kept[which]; d != nil {
+	if d := q.debts[which]; d != nil {
 		var remains bool
-		if report, remains = o.pruneLocked(d); remains {
-			o.removeLocked(d)
+		if report, remains = q.prune(o, d); remains {
+			q.remove(d)
 			taken = d
 		}
 	}

@@ -2,20 +2,10 @@ package outbox
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
 	"github.com/cellserver/cellserver/limiter/internal/store"
-)
-
-// maxRepeatable is how many settlements and releases may wait. An outage adds only those of the
-// requests that were in flight when it began, and charges with an ID.
-const maxRepeatable = 10_000
-
-var (
-	errFull    = errors.New("too many keys have charges that wait for the store")
-	errTooMany = errors.New("too many settlements wait for the store")
 )
 
 // Config configures an Outbox. All fields are required.
@@ -28,7 +18,7 @@ type Config struct {
 	Epoch    time.Time       // all instants count from it
 	Lifetime context.Context // bounds every wait
 	Timeout  time.Duration   // for commands that no request is waiting for
-	MaxBytes int             // for kept charges
+	MaxBytes int             // for the kept charges of each of the two queues
 
 	// Dropped is told of tokens that are given up, and Refunded of each refund to a rule's key.
 	// Neither is called under a lock.
@@ -75,12 +65,11 @@ type Outbox struct {
 	config Config
 	late   sync.WaitGroup // of the goroutines that wait for late replies
 
-	mu         sync.Mutex
-	draining   bool  // late takes no more goroutines
-	closed     error // why nothing more is kept
-	kept       map[id]debt
-	bytes      int // of the sums in kept
-	repeatable int // the number of the others
+	mu       sync.Mutex
+	draining bool  // late takes no more goroutines
+	closed   error // why nothing more is kept
+	waiting  queue // for the store to answer
+	refused  queue // for a full store to have room
 }
 
 // New returns an empty Outbox. Its owner calls Flush at each FlushInterval.
@@ -95,14 +84,21 @@ func (o *Outbox) Drop(c Charge, cause error) {
 	}
 }
 
-// keep has a debt sent when the store is back.
-func (o *Outbox) keep(d debt) {
+// keep has a debt sent later. cause is the error of the last attempt to send it, if there was one.
+func (o *Outbox) keep(d debt, cause error) {
 	o.mu.Lock()
-	var report func()
-	if earlier := o.kept[d.id()]; earlier != nil { // tokens that have expired must not join fresh ones
-		report, _ = o.pruneLocked(earlier)
+	q := &o.waiting
+	if store.NoRoom(cause) || o.refused.debts[d.id()] != nil {
+		q = &o.refused
 	}
-	err := o.addLocked(d)
+	var report func()
+	if earlier := q.debts[d.id()]; earlier != nil { // tokens that have expired must not join fresh ones
+		report, _ = q.prune(o, earlier)
+	}
+	err := o.closed
+	if err == nil {
+		err = q.add(d, o.config.MaxBytes, o.now())
+	}
 	o.mu.Unlock()
 	if report != nil {
 		report()
@@ -112,67 +108,22 @@ func (o *Outbox) keep(d debt) {
 	}
 }
 
-func (o *Outbox) addLocked(d debt) error {
-	added, isSum := d.(*sum)
-	switch earlier := o.kept[d.id()]; {
-	case o.closed != nil:
-		return o.closed
-	case earlier != nil && isSum:
-		total, parts := earlier.(*sum), maxParts
-		if o.bytes+partBytes*len(added.parts) > o.config.MaxBytes {
-			parts = len(total.parts)
-		}
-		o.countLocked(total, -1)
-		total.add(added, parts, o.now())
-		o.countLocked(total, 1)
-	case earlier != nil: // the store would take only the first
-	case isSum && o.bytes+added.bytes() > o.config.MaxBytes:
-		return errFull
-	case !isSum && o.repeatable == maxRepeatable:
-		return errTooMany
-	default:
-		if o.kept == nil {
-			o.kept = map[id]debt{}
-		}
-		o.kept[d.id()] = d
-		o.countLocked(d, 1)
-	}
-	return nil
-}
-
-func (o *Outbox) countLocked(d debt, sign int) {
-	if s, isSum := d.(*sum); isSum {
-		o.bytes += sign * s.bytes()
-	} else {
-		o.repeatable += sign
-	}
-}
-
-func (o *Outbox) removeLocked(d debt) {
-	delete(o.kept, d.id())
-	o.countLocked(d, -1)
-	if len(o.kept) == 0 {
-		o.kept = nil // a map keeps its size
-	}
-}
-
-func (o *Outbox) pruneLocked(d debt) (report func(), remains bool) {
-	o.countLocked(d, -1)
-	report, remains = d.prune(o)
-	o.countLocked(d, 1)
-	if !remains {
-		o.removeLocked(d)
-	}
-	return report, remains
+// isRefused reports whether a debt with this id waits for a full store to have room.
+func (o *Outbox) isRefused(which id) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.refused.debts[which] != nil
 }
 
 // Forget removes the kept charges that match, and does not report them as dropped.
 func (o *Outbox) Forget(match func(*Charge) bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for _, d := range o.kept {
-		if !d.forget(match) {
-			o.removeLocked(d)
+	for _, q := range []*queue{&o.waiting, &o.refused} {
+		for _, d := range q.debts {
+			if !d.forget(match) {
+				q.remove(d)
+			}
 		}
 	}
 }
@@ -202,10 +153,12 @@ func (o *Outbox) Drain() {
 // Close drops all that is kept with this cause, and all that would be kept later.
 func (o *Outbox) Close(cause error) {
 	o.mu.Lock()
-	kept := o.kept
-	o.closed, o.kept, o.bytes, o.repeatable = cause, nil, 0, 0
+	queues := []queue{o.waiting, o.refused}
+	o.closed, o.waiting, o.refused = cause, queue{}, queue{}
 	o.mu.Unlock()
-	for _, d := range kept {
-		d.drop(o, cause)
+	for _, q := range queues {
+		for _, d := range q.debts {
+			d.drop(o, cause)
+		}
 	}
 }

@@ -23,8 +23,8 @@ func newOutbox(maxBytes int, dropped func(tokens int64, cause error)) *Outbox {
 }
 
 func takeAll(o *Outbox) (charges []Charge) {
-	for id := range o.kept {
-		if d := o.take(id); d != nil {
+	for id := range o.waiting.debts {
+		if d := o.take(&o.waiting, id); d != nil {
 			charges = append(charges, d.(*sum).charges()...)
 		}
 	}
@@ -48,8 +48,8 @@ func TestSteadyChargesKeepAboutTheirAges(t *testing.T) {
 				t.Errorf("%d tokens are %v old, and %d come later", c.Tokens, age, later)
 			}
 		}
-		if fresh := charges[len(charges)-1].Tokens; len(charges) != maxParts || later != 0 || fresh > 5 || b.bytes != 0 {
-			t.Errorf("%d parts lack %d tokens, the last has %d, and %d bytes are counted", len(charges), later, fresh, b.bytes)
+		if fresh := charges[len(charges)-1].Tokens; len(charges) != maxParts || later != 0 || fresh > 5 || b.waiting.bytes != 0 {
+			t.Errorf("%d parts lack %d tokens, the last has %d, and %d bytes are counted", len(charges), later, fresh, b.waiting.bytes)
 		}
 	})
 }
@@ -92,7 +92,7 @@ func TestSettlementsAreBounded(t *testing.T) {
 	var dropped int64
 	q := newOutbox(0, func(tokens int64, _ error) { dropped += tokens })
 	for i := range maxRepeatable + 3 {
-		q.keep(&Settlement{Ticket: strconv.Itoa(i), Confirmed: true, Triples: []Triple{{Charge: Charge{Tokens: 7}, Estimate: 5}}})
+		q.keep(&Settlement{Ticket: strconv.Itoa(i), Confirmed: true, Triples: []Triple{{Charge: Charge{Tokens: 7}, Estimate: 5}}}, nil)
 	}
 	if dropped != 3*2 {
 		t.Errorf("%d tokens are dropped, want 6", dropped)

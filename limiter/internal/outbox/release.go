@@ -19,7 +19,7 @@ func (o *Outbox) Release(key, holder string, ttl time.Duration) {
 	r := &release{key: key, holder: holder}
 	if len(o.answered([]probe{{call: r.probe(o)}})) == 0 {
 		r.expires = o.now() + ttl
-		o.keep(r)
+		o.keep(r, nil)
 	}
 }
 
@@ -27,7 +27,7 @@ func (r *release) id() id { return id{key: r.key, name: r.holder} }
 
 func (r *release) prune(o *Outbox) (func(), bool) { return nil, o.now() < r.expires }
 
-// probe ignores the breaker: a store that is full, or too slow for decisions, still frees places.
+// probe ignores the breaker: a store that is too slow for decisions still frees places.
 func (r *release) probe(o *Outbox) *store.Call {
 	call := o.config.Client.NewCall("CL.RELEASE", r.key, r.holder)
 	call.Admission = store.Always

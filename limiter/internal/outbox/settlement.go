@@ -107,7 +107,7 @@ func (s *Settlement) start(o *Outbox, admission store.Admission, read Reader) (a
 			if call.Unanswered() && !s.HasID {
 				s.inDoubt, s.SendBy = true, min(s.SendBy, sent+ResendTime)
 			}
-			o.keep(s)
+			o.keep(s, err)
 		case s.leaveOutUnknown(o, err):
 			_ = o.Settle(s, deadline-sent, IgnoreReply) // read would expect other triples
 		default:

@@ -85,8 +85,13 @@ func (s *sum) forget(match func(*Charge) bool) bool { return !match(&s.Charge) }
 func (s *sum) send(o *Outbox, probeErr error) func(time.Duration) error {
 	var sendings []Sending
 	if probeErr == nil {
-		for _, c := range s.charges() {
-			sendings = append(sendings, o.Send(c))
+		charges := s.charges()
+		for _, c := range charges {
+			if c.Tokens < 0 && charges[0].Tokens > 0 { // it waits to see whether the store has room for the charges
+				o.Keep(c)
+			} else {
+				sendings = append(sendings, o.Send(c))
+			}
 		}
 	} else if !s.Settles || !store.NeedsReserve(probeErr) {
 		s.drop(o, probeErr)

@@ -15,7 +15,7 @@ const (
 	tripSpan     = 100 * time.Millisecond
 
 	// probeInterval is how long an open breaker waits before it lets one call through. A real call
-	// is the only valid probe: a server that is out of memory or read-only still answers PING.
+	// is the only valid probe: a server that is read-only still answers PING.
 	probeInterval = 250 * time.Millisecond
 )
 

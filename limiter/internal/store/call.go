@@ -40,7 +40,7 @@ const (
 	UnlessSilent
 
 	// Always ignores the breaker and tells it nothing. It is for commands that a master serves even
-	// when it fails others, as it does when it is full.
+	// when it fails others.
 	Always
 )
 
@@ -238,6 +238,14 @@ func (c *Call) Unanswered() bool { return c.unanswered || c.lost }
 
 // Written reports whether a command for which Wait has returned an error has left this process.
 func (c *Call) Written() bool { return c.Unanswered() || c.errorReply }
+
+// MayHoldTicket reports whether the ticket of a CL.RESERVE for which Wait has returned err must be settled.
+func (c *Call) MayHoldTicket(err error) bool {
+	if NoRoom(err) {
+		return c.Unanswered() // only an earlier write can have opened it
+	}
+	return c.Written() && !Permanent(err)
+}
 
 // InFlight reports whether Wait has given up on a command that was written, or will be.
 func (c *Call) InFlight() bool { return c.inFlight }

@@ -6,6 +6,8 @@
 // write it as one pipeline, at once if nothing is in flight. A caller whose deadline passes leaves,
 // and the connection stays. Its command is dropped if it was not written yet.
 //
+// A refusal for lack of memory concerns one command, so it does not count against the breaker.
+//
 // A command is sent again after MOVED, ASK and TRYAGAIN, with which a server says that it did nothing. If
 // the master closes the connection, a decision is repeated once, and a charge never. If a cluster's master
 // takes no connection, the command goes to the one that has replaced it; see reconnect.go.

@@ -21,16 +21,20 @@ type ReplyError string
 
 func (e ReplyError) Error() string { return string(e) }
 
+// code returns the reply's first word. "ERR OOM" counts as "OOM".
 func (e ReplyError) code() string {
+	if strings.HasPrefix(string(e), "ERR OOM ") {
+		return "OOM"
+	}
 	code, _, _ := strings.Cut(string(e), " ")
 	return code
 }
 
 // isFailure reports whether the reply means that the server cannot serve, rather than that it
-// rejects or redirects this one command. Unknown codes count as failures.
+// rejects, redirects or has no room for this one command. Unknown codes count as failures.
 func (e ReplyError) isFailure() bool {
 	switch e.code() {
-	case "ERR", "Cell", "WRONGTYPE", "CROSSSLOT", "MOVED", "ASK", "TRYAGAIN":
+	case "ERR", "Cell", "WRONGTYPE", "CROSSSLOT", "MOVED", "ASK", "TRYAGAIN", "OOM":
 		return false
 	}
 	return true
@@ -50,6 +54,13 @@ func Rejected(err error) bool {
 	return ok && (!reply.isFailure() || reply.code() == "NOPERM") || errors.Is(err, ErrUnsupported)
 }
 
+// NoRoom reports whether the server has refused a command for lack of memory. The command has had no
+// effect, and may succeed later. Meanwhile the server decides the commands that need no new memory.
+func NoRoom(err error) bool {
+	reply, _ := errors.AsType[ReplyError](err)
+	return reply.code() == "OOM"
+}
+
 // Replied reports whether err is an error reply that begins with prefix.
 func Replied(err error, prefix string) bool {
 	reply, _ := errors.AsType[ReplyError](err)
@@ -57,11 +68,11 @@ func Replied(err error, prefix string) bool {
 }
 
 // Permanent reports whether the server would reject the command again. A command that a cluster has
-// passed on for longer than the call could follow may succeed later.
+// passed on for longer than the call could follow may succeed later, and so may one that found no room.
 func Permanent(err error) bool {
 	reply, _ := errors.AsType[ReplyError](err)
 	code := reply.code()
-	return Rejected(err) && code != "MOVED" && code != "ASK" && code != "TRYAGAIN"
+	return Rejected(err) && code != "MOVED" && code != "ASK" && code != "TRYAGAIN" && code != "OOM"
 }
 
 // forbidden reports whether the user may not run the command, on any key.

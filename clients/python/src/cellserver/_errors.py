@@ -11,6 +11,10 @@ class NotRun(StoreError):
     """The store has certainly not run the command, and might if it were sent again."""
 
 
+class NoRoom(NotRun):
+    """The store is full. It still runs the commands that need no new memory."""
+
+
 class Rejected(StoreError):
     """The store has not run the command, and would reject it again."""
 

@@ -22,7 +22,7 @@ from ._breaker import Breaker
 from ._call import Call, wake
 from ._connect import CONNECT_TIMEOUT, PEER_CLOSED, Connection
 from ._dialer import Dialer
-from ._errors import Address, NotRun, Rejected, StoreError, Unanswered, store_error
+from ._errors import Address, NoRoom, NotRun, Rejected, StoreError, Unanswered, store_error
 from ._poller import Poller
 from ._process import start_thread, uptime
 from ._report import log
@@ -42,6 +42,7 @@ _CLOSED = "the limiter was closed"
 _REDIRECTIONS = ("MOVED", "ASK", "TRYAGAIN")
 _DEMOTIONS = ("READONLY", "CLUSTERDOWN")  # on a new connection, the name may lead to a new master
 _REJECTIONS = ("ERR", "Cell", "WRONGTYPE", "CROSSSLOT", "NOPERM")  # these concern one command
+_NO_ROOM = ("OOM ", "ERR OOM ")
 _SERVER_FULL = "ERR max number of clients"
 
 
@@ -252,6 +253,8 @@ class Node:
             call.finish(call.asking.result)
         elif code in _REDIRECTIONS:
             return True
+        elif str(reply).startswith(_NO_ROOM):
+            call.finish(store_error(self.address, reply, NoRoom))
         elif code in _REJECTIONS and not str(reply).startswith(_SERVER_FULL):
             call.finish(store_error(self.address, reply, Rejected))
         else:

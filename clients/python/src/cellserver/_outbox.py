@@ -3,13 +3,16 @@
 A plain charge is written at most once, and a settlement until it has an answer. Each ends in one of
 three ways: the store confirms it, it is reported as dropped, or a reset removes it. A thread runs
 while any of them waits.
+
+What a full store has refused waits in a second queue with a bound of its own, so that a flood of
+new callers neither displaces nor delays what the store would take.
 """
 
 import os
 import threading
 import time
 from collections import OrderedDict, deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Generator, Iterable, Sequence
 from dataclasses import replace
 from itertools import islice
 from typing import Any, NamedTuple
@@ -17,7 +20,7 @@ from typing import Any, NamedTuple
 from ._call import Call, Steps
 from ._charge import Charge
 from ._commands import crosses_slots, lacks_command, needs_reserve
-from ._errors import NotRun, StoreError, Unanswered
+from ._errors import NoRoom, NotRun, StoreError, Unanswered
 from ._policies import PolicyMemory
 from ._process import park_if_forked, start_thread, uptime
 from ._report import Reporter
@@ -29,14 +32,17 @@ from ._triples import Triple
 _FLUSH_INTERVAL = 0.25  # seconds
 _POLL_INTERVAL = 0.01  # seconds between two looks at commands that are under way
 _BATCH = 256  # keys and tickets
+_REFUSED_BATCH = 16  # refused ones that a flush tries, to learn whether the store has room again
 _CLOSE_TIMEOUT = 1.0  # seconds for which closing goes on trying
 
 _CLOSED = "the limiter was closed"
 _FULL = "too many keys have charges that wait for the store"
 _EXPIRED = "its tokens had ceased to count before the store was back"
+_BEHIND_CHARGE = "OOM the refund waits behind a charge for which the store had no memory"
 _UNCONFIRMED = "the store did not confirm the settlement in time"
 
 Debt = Charge | Settlement
+_Queue = OrderedDict[Words, list[Any]]  # by target: the parts of a key's charges, or one settlement
 
 
 class _Sent(NamedTuple):
@@ -54,8 +60,8 @@ class Outbox:
         self._size = size
         self._pid = os.getpid()
         self._lock = threading.RLock()  # the garbage collector may settle at any point
-        # By target: the parts of a key's charges, or one settlement.
-        self._kept: OrderedDict[Words, list[Any]] = OrderedDict()
+        self._kept: _Queue = OrderedDict()  # until the store answers
+        self._refused: _Queue = OrderedDict()  # until a full store has room
         self._sent: dict[Call, _Sent] = {}  # until its result has been dealt with
         self._unattended: deque[Call] = deque()  # those of them that no caller waits for
         self._running = False  # its thread
@@ -64,7 +70,7 @@ class Outbox:
     @property
     def busy(self) -> bool:
         with self._lock:
-            return bool(self._kept or self._sent)
+            return bool(self._kept or self._refused or self._sent)
 
     def send(self, debts: Iterable[Debt]) -> Steps[list[tuple[Debt, Any]]]:
         """Return what was sent in the end, with its outcome. All leave before the first step."""
@@ -92,7 +98,7 @@ class Outbox:
                 started += self._start(self._expire(debt))
                 continue
             call = self._prepare(debt)
-            self._store.submit(call)
+            self._submit(debt, call)
             started.append((debt, call))
         return started
 
@@ -105,6 +111,13 @@ class Outbox:
         call.send_by = uptime() + debt.send_by - now
         self._sent[call] = _Sent(debt, now)
         return call
+
+    def _submit(self, debt: Debt, call: Call) -> None:
+        # A full store would accept a refund, have nothing to give back, and get the charge later.
+        if _is_refund(debt) and debt.target in self._refused:
+            call.finish(NoRoom(_BEHIND_CHARGE))
+        else:
+            self._store.submit(call)
 
     def _watch(self, calls: Sequence[Call]) -> None:
         if calls:
@@ -119,7 +132,7 @@ class Outbox:
             return None
         debt = sent.debt
         if isinstance(result, NotRun):
-            self.keep([debt])
+            self.keep([debt], refused=isinstance(result, NoRoom))
         elif isinstance(debt, Charge):
             if not (debt.settles and needs_reserve(result)):  # a place has no tokens to lose
                 self._drop(debt, result)
@@ -165,34 +178,31 @@ class Outbox:
             why = Unanswered(f"{cause}; {line.doubt()}") if debt.taken is None else cause
             self._reporter.dropped(line.triple.name, tokens, why)
 
-    def keep(self, debts: Iterable[Debt]) -> None:
-        """Have them sent when the store is back."""
+    def keep(self, debts: Iterable[Debt], *, refused: bool = False) -> None:
+        """Have them sent when the store is back or, if it has refused them, when it has room."""
         for debt in debts:
             if isinstance(debt, Charge) and not debt.tokens:
                 continue
-            expired = self._add(debt)
+            expired = self._add(debt, refused)
             if expired is None:
                 self._drop(debt, StoreError(_CLOSED if self._closed else _FULL))
             for part in expired or ():
                 self._expire(part)
 
-    def _add(self, debt: Debt) -> list[Charge] | None:
+    def _add(self, debt: Debt, refused: bool) -> list[Charge] | None:
         """Return the expired parts that have made room for it, or None if it cannot be kept."""
         with self._lock:
-            if self._closed or (debt.target not in self._kept and len(self._kept) >= self._size):
+            queue = self._refused if refused or debt.target in self._refused else self._kept
+            if self._closed or (debt.target not in queue and len(queue) >= self._size):
                 return None
-            parts, expired = self._kept.pop(debt.target, []), []
+            parts, expired = queue.pop(debt.target, []), []
             if isinstance(debt, Charge):
                 expired = debt.add_to(parts, time.time())
             elif not parts:  # or else it repeats an ID
                 parts.append(debt)
-            self._put_back(debt.target, parts)
+            _put_back(queue, debt.target, parts)
         self._start_thread()
         return expired
-
-    def _put_back(self, target: Words, parts: list[Any]) -> None:
-        """Keep also what the garbage collector has settled since the parts were taken out."""
-        self._kept.setdefault(target, []).extend(parts)
 
     def forget(self, triple: Triple) -> None:
         """Remove what waits for one caller's limit, or for its policy under any plan."""
@@ -200,24 +210,40 @@ class Outbox:
             for sent in list(self._sent.values()):  # they may be sent again
                 if isinstance(sent.debt, Settlement):
                     sent.debt.forget(triple)
-            for target, (debt, *_) in list(self._kept.items()):
-                if isinstance(debt, Settlement) and len(debt.lines) > 1:
-                    debt.forget(triple)
-                elif triple.same_count(debt.triple):
-                    self._kept.pop(target, None)
+            for queue in self._kept, self._refused:
+                for target, (debt, *_) in list(queue.items()):
+                    if isinstance(debt, Settlement) and len(debt.lines) > 1:
+                        debt.forget(triple)
+                    elif triple.same_count(debt.triple):
+                        queue.pop(target, None)
 
     def flush(self) -> Steps[None]:
         """Send what is kept, until a batch gets nowhere. It only sleeps, and holds no debt then."""
         self._collect()
         for _ in range(0, len(self._kept), _BATCH):
-            probes = self._probe()
-            progress = False
-            while probes:
-                yield _POLL_INTERVAL
-                for target in [target for target, probe in probes.items() if probe.done]:
-                    progress |= self._release(target, probes.pop(target).outcome)
-            if not progress:
+            if (yield from self._send_batch(self._kept, _BATCH)) is None:
                 break
+        size = _REFUSED_BATCH
+        while (calls := (yield from self._send_batch(self._refused, size))) is not None:
+            while not all(call.done for call in calls):
+                yield _POLL_INTERVAL
+            self._collect()
+            if calls and all(isinstance(call.outcome, StoreError) for call in calls):
+                break
+            size = _BATCH
+
+    def _send_batch(self, queue: _Queue, size: int) -> Generator[float, None, list[Call] | None]:
+        """Try so many targets. Return the calls for those that have left the queue, if any has."""
+        probes = self._probe(queue, size)
+        released = []
+        while probes:
+            yield _POLL_INTERVAL
+            answered = [target for target, probe in probes.items() if probe.done]
+            self._collect()  # a refund must see whether an earlier charge was refused
+            released += [self._release(queue, each, probes.pop(each).outcome) for each in answered]
+        if all(calls is None for calls in released):
+            return None
+        return [call for calls in released for call in calls or ()]
 
     def _collect(self) -> None:
         """Act on the results that have come for calls without a caller."""
@@ -228,10 +254,10 @@ class Outbox:
         for call in ended:
             self.keep(self._resolve(call) or ())
 
-    def _probe(self) -> dict[Words, Call]:
+    def _probe(self, queue: _Queue, size: int) -> dict[Words, Call]:
         """Try the store for a batch of targets, with commands whose loss would do no harm."""
         with self._lock:
-            batch = [parts[0] for parts in list(islice(self._kept.values(), _BATCH))]
+            batch = [parts[0] for parts in list(islice(queue.values(), size))]
         probes = {debt.target: Call(debt.probe(), debt.caller) for debt in batch}
         for probe in probes.values():
             probe.keep = True
@@ -239,27 +265,30 @@ class Outbox:
             self._store.submit(probe)
         return probes
 
-    def _release(self, target: Words, probed: Any) -> bool:
-        """Send what waits for a target if its probe was answered. Report whether none is left."""
+    def _release(self, queue: _Queue, target: Words, probed: Any) -> list[Call] | None:
+        """Send what waits for a target, and return the calls. Return None if it has to wait on."""
         now = time.time()
-        calls = []
+        # Only the debt itself can tell whether it needs memory. Settling an open ticket never does.
+        answered = isinstance(probed, NoRoom) or not isinstance(probed, NotRun | Unanswered)
         with self._lock:
-            parts = self._kept.pop(target, [])  # a reset may have removed it
+            parts = queue.pop(target, [])  # a reset may have removed it
             expired = [part for part in parts if not part.due(now)]
             parts = [part for part in parts if part.due(now)]
-            if parts and isinstance(probed, NotRun | Unanswered):
-                self._put_back(target, parts)  # at the end, so that it holds up no other master's
-            else:
-                # A refund goes last, since it may be for the tokens of a part with a later time.
-                parts.sort(key=lambda part: isinstance(part, Charge) and part.tokens < 0)
-                calls = [self._prepare(part.due(now)) for part in parts]
-        for call in calls:
+            # A refund waits for the next batch, since it may be for the tokens of these charges.
+            charges = [part for part in parts if not _is_refund(part)]
+            ready = (charges or parts) if answered else []
+            if len(ready) < len(parts):
+                rest = list(filter(_is_refund, parts)) if ready else parts
+                _put_back(queue, target, rest)  # at the end, so that it holds up no other master's
+            debts = [part.due(now) for part in ready]
+            calls = [self._prepare(debt) for debt in debts]
+        for debt, call in zip(debts, calls, strict=True):
             call.urgent = True
-            self._store.submit(call)
+            self._submit(debt, call)
         self._watch(calls)
         for part in expired:
             self.keep(self._expire(part))
-        return bool(calls or not parts)
+        return None if parts and not calls else calls
 
     def _start_thread(self) -> None:
         with self._lock:
@@ -280,7 +309,7 @@ class Outbox:
             except Exception as error:
                 self._reporter.warn("sending kept charges raised %r", error)
             with self._lock:
-                if self._closed or not (self._kept or self._unattended):
+                if self._closed or not (self._kept or self._refused or self._unattended):
                     self._running = False
                     return
 
@@ -306,11 +335,22 @@ class Outbox:
             self._store.close(abort=True)
             with self._lock:
                 self._closed = True
-                kept = [part for parts in self._kept.values() for part in parts]
-                self._kept.clear()
+                queues = self._kept, self._refused
+                kept = [part for queue in queues for parts in queue.values() for part in parts]
+                for queue in queues:
+                    queue.clear()
             for call in list(self._sent):
                 if not call.ended:  # its node's thread cannot run, as at the interpreter's end
                     call.finish(Unanswered(f"{_CLOSED} before the reply"))
                 kept += self._resolve(call) or ()
             self.keep(kept)  # which now drops them
             self._reporter.closed()
+
+
+def _is_refund(debt: Debt) -> bool:
+    return isinstance(debt, Charge) and debt.tokens < 0
+
+
+def _put_back(queue: _Queue, target: Words, parts: list[Any]) -> None:
+    """Keep also what the garbage collector has settled since the parts were taken out."""
+    queue.setdefault(target, []).extend(parts)

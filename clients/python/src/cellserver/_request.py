@@ -14,7 +14,7 @@ from ._call import Call, Steps, run_without_waiting
 from ._commands import crosses_slots, lacks_command, leases, rejects, triple_words
 from ._decision import Decision
 from ._engine import Engine, switched_off
-from ._errors import NotRun, Rejected, StoreError, concurrent_error
+from ._errors import NoRoom, NotRun, Rejected, StoreError, concurrent_error
 from ._outbox import Debt
 from ._renewals import RESERVATION_TTL_MS, Places, Ticket, new_ticket_name
 from ._resp import Words
@@ -27,7 +27,7 @@ _MAX_MARGIN = 60.0  # seconds before its end from which a ticket is taken to hav
 
 # open:        the store has confirmed the ticket. It is settled by that.
 # unconfirmed: the command was written, but got no reply or an error. It is settled by its ticket.
-# unsent:      it was never written, or rejected, or there is no URL. Its cost is a kept charge.
+# unsent:      it was not written or not accepted, or there is no URL. Its cost is a kept charge.
 # plain:       it was a check without a ticket. It is settled by a charge of the difference.
 # ended:       the store has refused it, or it was settled.
 State = Literal["open", "unconfirmed", "unsent", "plain", "ended"]
@@ -209,8 +209,8 @@ class Request:
         if instead := self._without_rejected(step, outcome, "unsent"):
             return instead
         step.decision = engine.conclude(words[0], step.triples, outcome, self._holder(step))
-        if not call.written or isinstance(outcome, Rejected):
-            # The store would reject a settlement as a whole, but takes the charges that it can.
+        if not call.written or isinstance(outcome, Rejected | NoRoom):
+            # The store would refuse a settlement as a whole, but takes the charges that it can.
             step.state = "unsent"
         elif step.decision.error:
             # An error reply changes nothing, so there is nothing to give back after one.
