@@ -27,7 +27,7 @@ func TestUsualSetHasOneSpelling(t *testing.T) {
 		}
 		return ok
 	}
-	for level, length := range []int{1, 16, 100, 999} {
+	for level, length := range [levels]int{1, 16, 100, 999, 2, 17, 99, 998} {
 		record := encode([]byte(strings.Repeat("k", length)), later+int64(level), eviction.Level(level))
 		if !accepts(record) {
 			t.Errorf("%q is not usual", record)

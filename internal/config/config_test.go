@@ -367,7 +367,7 @@ func TestRedisHasTheSameDirectives(t *testing.T) {
 		t.Fatalf("redis-cli says %q", out)
 	}
 	differ := map[string]bool{"bind": true, "dir": true, "port": true, "unixsocket": true, "syslog-ident": true, "shards": true,
-		"stop-writes-on-bgsave-error": true, "shutdown-on-sigterm": true}
+		"stop-writes-on-bgsave-error": true, "shutdown-on-sigterm": true, "maxmemory-policy": true}
 	ours := map[string]string{}
 	c := Default()
 	for _, v := range c.Get("*") {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/cluster"
+	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/server/argv"
 	"github.com/cellserver/cellserver/internal/server/lifecycle"
@@ -185,7 +186,7 @@ func TestExecMeetsGates(t *testing.T) {
 		{func(l *loop) { l.misconfigured = errDiskBroken }, "-EXECABORT Transaction discarded because of: " + errDiskBroken.Error()},
 		{func(l *loop) {
 			bounded := l.server.config().Clone()
-			bounded.MaxMemoryBytes = 1
+			bounded.MaxMemoryBytes, bounded.MaxMemoryPolicy = 1, config.NoEviction
 			l.server.settings.Store(bounded)
 		}, "-EXECABORT Transaction discarded because of: " + errOOM.Error()},
 	} {
@@ -194,7 +195,7 @@ func TestExecMeetsGates(t *testing.T) {
 			c, _ := s.join()
 			s.ask(c, "MULTI")
 			if s.ask(c, "TTL", "k"); !read {
-				s.ask(c, "CL.THROTTLE", "k", "1", "1", "1")
+				s.ask(c, "CL.THROTTLE", "k", "1", "1", "86400")
 			}
 			row.close(s.loop)
 			if got := s.ask(c, "EXEC"); read == strings.HasPrefix(got, row.want) {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"math"
 	"time"
 
@@ -200,7 +201,8 @@ func (l *loop) runScript(c *conn, program *script.Program, keys, args [][]byte, 
 	run.swapLast()
 	start := len(w.Buf)
 	owes, isTried := false, !run.readOnly && !program.Flags.AllowOOM
-	if !l.asWhole(isTried, func() { owes = l.server.scripts.Run(program, keys, args, run, w) }) {
+	fits := l.asWhole(isTried, func() { owes = l.server.scripts.Run(program, keys, args, run, w) })
+	if !fits && !bytes.HasPrefix(w.Buf[start:], []byte("-"+errOOM)) { // its own error also names the line
 		w.Buf, run.hasFailed = w.Buf[:start], true
 		w.Error(errOOM.Error())
 	}

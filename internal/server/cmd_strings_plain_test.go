@@ -183,10 +183,11 @@ func TestGuardsOnStrings(t *testing.T) {
 	}
 	watcher.expect("WATCH k", "OK")
 	dialogue{{"INCREX k UBOUND 7 EX 5", "[7 0]"}, {"SET k 8 IFEQ 9", "nil"}, {"PERSIST k", "0"}, {"CONFIG SET maxmemory 1", "OK"}}.run(t, c)
+	watcher.expect("WATCH new", "OK")
 	for _, line := range changes {
-		dialogue{{line, errOOMReply}}.run(t, c)
+		dialogue{{strings.Replace(line, " k", " new", 1), errOOMReply}}.run(t, c)
 	}
-	dialogue{{"GET k", `"7"`}, {"CONFIG SET maxmemory 0", "OK"}}.run(t, c)
+	dialogue{{"GET k", `"7"`}, {"EXISTS new", "0"}, {"CONFIG SET maxmemory 0", "OK"}}.run(t, c)
 	dialogue{{"MULTI", "OK"}, {"EXEC", "[]"}}.run(t, watcher)
 }
 

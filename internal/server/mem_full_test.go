@@ -10,6 +10,8 @@ import (
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
+func isOOM(reply string) bool { return reply == errOOMReply || reply == "-"+errNoRoomToDecide.Error() }
+
 // pipeline sends the command with each step-th number from first to before end in place of #, and
 // returns how many got OOM.
 func pipeline(t *testing.T, s *Server, command string, first, end, step int) (refused int) {
@@ -23,7 +25,7 @@ func pipeline(t *testing.T, s *Server, command string, first, end, step int) (re
 			b.WriteString(encode(strings.Fields(strings.ReplaceAll(command, "#", fmt.Sprintf("%07d", n)))...))
 		}
 		for c.send(b.String()); sent > 0; sent-- {
-			if reply := c.reply(); reply == errOOMReply {
+			if reply := c.reply(); isOOM(reply) {
 				refused++
 			} else if strings.HasPrefix(reply, "-") {
 				t.Fatalf("%s: %s", command, reply)

@@ -17,28 +17,28 @@ func TestOutOfMemory(t *testing.T) {
 	parallel(t)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		c := dial(t, startServer(t, configure))
-		const take, write = "return redis.call('cl.throttle', 'k', 1, 1, 60)", "redis.call('del', 'k') "
+		const take = "return redis.call('cl.throttle', KEYS[1], 3, 1, 60)"
 		c.run("MULTI")
-		c.run("CL.THROTTLE k 1 1 60")
-		dialogue{{"CONFIG SET maxmemory 1", "QUEUED"}, {"EXEC", "[[0 2 1 -1 60] OK]"}}.run(t, c)
+		c.run("CL.THROTTLE k 3 1 60")
+		dialogue{{"CONFIG SET maxmemory 1 maxmemory-policy noeviction", "QUEUED"}, {"EXEC", "[[0 4 3 -1 60] OK]"}}.run(t, c)
 		for _, step := range []struct {
 			words []string
 			want  string
 		}{
-			{[]string{"CL.THROTTLE", "k", "1", "1", "60"}, errOOMReply},
-			{[]string{"CL.MTHROTTLE", "k", "1", "1", "60", "1"}, errOOMReply},
-			{[]string{"CL.PROBE", "k", "1", "1", "60"}, "[0 2 0 -1 *]"},
-			{[]string{"EVAL", take, "0"}, errOOMReply + " script: *"},
-			{[]string{"EVAL", write + take, "0"}, "[0 2 1 -1 60]"},
-			{[]string{"EVAL", "#!lua\n" + take, "0"}, errOOMReply},
-			{[]string{"EVAL", "#!lua flags=no-writes\nreturn 1", "0"}, "1"},
-			{[]string{"EVAL", "#!lua flags=allow-oom\n" + take, "0"}, "[0 2 0 -1 *]"},
+			{[]string{"CL.THROTTLE", "new", "3", "1", "60"}, errOOMReply},
+			{[]string{"CL.MTHROTTLE", "k", "3", "1", "60", "1", "new", "3", "1", "60", "1"}, "-ERR OOM *"},
+			{[]string{"CL.THROTTLE", "new", "3", "1", "60", "5"}, "[1 4 4 -1 0]"},
+			{[]string{"CL.THROTTLE", "k", "3", "1", "60"}, "[0 4 2 -1 *]"},
+			{[]string{"EVAL", take, "1", "new"}, errOOMReply + " script: *"},
+			{[]string{"EVAL", "#!lua\n" + take, "1", "k"}, "[0 4 1 -1 *]"},
+			{[]string{"EVAL", "#!lua flags=allow-oom\n" + take, "1", "new"}, "[0 4 3 -1 60]"},
 			{[]string{"MULTI"}, "OK"},
-			{[]string{"TTL", "k"}, errOOMReply},
-			{[]string{"EXEC"}, "-EXECABORT Transaction discarded because of previous errors."},
+			{[]string{"CL.THROTTLE", "k", "3", "1", "60"}, "QUEUED"},
+			{[]string{"CL.THROTTLE", "k", "3", "1", "60"}, "QUEUED"},
+			{[]string{"EXEC"}, "[[0 4 0 -1 *] [1 4 0 *]]"},
 			{[]string{"DEL", "k"}, "1"},
 			{[]string{"CONFIG", "SET", "maxmemory", "100gb"}, "OK"},
-			{[]string{"CL.THROTTLE", "k", "1", "1", "60"}, "[0 2 1 -1 60]"},
+			{[]string{"CL.THROTTLE", "k", "3", "1", "60"}, "[0 4 3 -1 60]"},
 		} {
 			if got := c.do(step.words...); !fits(step.want, got) {
 				t.Errorf("%q: got %s, want %s", step.words, got, step.want)
@@ -199,8 +199,12 @@ func TestScriptsStayWithinMaxMemory(t *testing.T) {
 				s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, row.policy })
 				c := dial(t, s)
 				bound := leaveRoom(t, s, c) + evictionSlackBytes
-				for range 2 {
-					if got := c.do("EVAL", "redis.call('DEL', 'k') "+fmt.Sprintf(greedy, row.call), "0", testenv.Size("30000", "60000")); !fits(row.want, got) {
+				again := row.want
+				if row.policy == config.NoEviction {
+					again = errOOMReply + "*" // it begins on a full server, and is undone
+				}
+				for _, want := range []string{row.want, again} {
+					if got := c.do("EVAL", "redis.call('DEL', 'k') "+fmt.Sprintf(greedy, row.call), "0", testenv.Size("30000", "60000")); !fits(want, got) {
 						t.Errorf("%s, %s, %d shards: %s", row.policy, row.call, shards, got)
 					}
 					if used := s.entryMemory(); used < evictionSlackBytes/2 || s.usedMemory() > bound+roomForKeys/5 {

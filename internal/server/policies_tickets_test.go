@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/slot"
 )
 
@@ -238,9 +239,9 @@ func TestSettlingWithoutMemory(t *testing.T) {
 		CL.RESERVE a 60000 acme tokens 500 acme streams 1 => [0 *
 		CL.RESERVE b 60000 acme tokens 500 => [0 *
 		CONFIG SET maxmemory 1 => OK`)
-	eventually(t, "calls are refused", func() bool { return fits("-OOM *", c.run("CL.MCHECK acme tokens 0")) })
+	eventually(t, "memory is weighed", func() bool { return s.shortage(s.config()) != engine.NoShortage })
 	expectReplies(t, c, `
-		CL.RESERVE c 60000 acme tokens 500 => -OOM *
+		CL.RESERVE c 60000 acme tokens 500 => -ERR OOM *
 		CL.RESERVE a 60000 acme tokens 500 acme streams 1 => [0 *
 		CL.SETTLE c 60000 0 acme tokens 500 => -OOM *
 		EVAL return{redis.call('cl.settle','c',9000,0,'acme','tokens',9)[1]} 0 => -OOM *
