@@ -109,7 +109,7 @@ func (c *conn) sendUnsent() error {
 // judge decides, by the unsent output, whether to read from the connection.
 func (c *conn) judge() {
 	l, wasFull := c.loop, c.full
-	c.full = c.stalled() && (c.mustAuthenticate() || exceedsShare(int64(c.unsent.held), l.server.unsentMemory.Load(), l.server.bounds.Load().Unsent))
+	c.full = c.stalled() && (c.mustAuthenticate() || exceedsShare(int64(c.unsent.held), l.server.unsentMemory.Load(), l.server.unsentLimit()))
 	c.updateInterest()
 	if c.full {
 		l.full[c] = struct{}{}

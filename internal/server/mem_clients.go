@@ -8,7 +8,6 @@ import (
 
 	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/server/observe"
-	"github.com/cellserver/cellserver/internal/server/process"
 )
 
 // This file keeps the total memory of all clients within maxmemory-clients, by closing the clients that use the most.
@@ -22,27 +21,48 @@ const (
 )
 
 // clientsLimit returns how many bytes all clients together may use, or 0 for no limit. A percentage refers to the memory that
-// the server may use. If the configuration sets no limit, the one in bounds applies.
-func clientsLimit(set config.Share, bounds *process.MemoryBounds) int64 {
+// the server may use. If the configuration sets no limit, the one in the bounds applies.
+func (s *Server) clientsLimit() int64 {
+	set, bounds := s.config().MaxMemoryClients, s.bounds.Load()
 	switch {
 	case set.Percent > 0 && bounds.Allowed > 0:
 		return max(leastClientsBytes, bounds.Allowed/100*int64(set.Percent))
 	case set.Bytes > 0:
 		return max(leastClientsBytes, set.Bytes)
 	}
-	return bounds.Clients
+	return s.fitBesideKept(bounds.Clients)
+}
+
+// unsentLimit returns how much output all clients together may leave unread, and still be read. It shrinks with their limit, so
+// that the server still stops reading a client long before it would close one.
+func (s *Server) unsentLimit() int64 {
+	bounds := s.bounds.Load()
+	if bounds.Clients == 0 || s.config().MaxMemoryClients != (config.Share{}) {
+		return bounds.Unsent
+	}
+	return min(bounds.Unsent, s.fitBesideKept(bounds.Clients)/2)
+}
+
+// fitBesideKept lowers the clients' bound to what the kept keys leave of maxmemory, but by half at most. Those keys do not make
+// room for buffers, so both together could otherwise outgrow a container.
+func (s *Server) fitBesideKept(bound int64) int64 {
+	c := s.config()
+	if !keepsLongLimits(c) || c.MaxMemoryBytes == 0 {
+		return bound
+	}
+	return min(bound, max(bound/2, c.MaxMemoryBytes-s.keptMemory()))
 }
 
 // clientsExceedLimit reports whether all clients together use more memory than they may.
 func (s *Server) clientsExceedLimit() bool {
-	limit := clientsLimit(s.config().MaxMemoryClients, s.bounds.Load())
+	limit := s.clientsLimit()
 	return limit > 0 && s.clientMemory() > limit
 }
 
 // clientsHaveRoom reports whether a client may get a pooled buffer that is larger than it needs. Beyond an
 // eighth of their limit, such waste would cost keys, and then connections.
 func (s *Server) clientsHaveRoom() bool {
-	limit := clientsLimit(s.config().MaxMemoryClients, s.bounds.Load())
+	limit := s.clientsLimit()
 	return limit == 0 || s.clientMemory() < limit/8
 }
 
@@ -50,7 +70,7 @@ func (s *Server) clientsHaveRoom() bool {
 // two passes, and also while a script keeps it from its shard: a script may run for ever.
 func (l *loop) evictClients() {
 	s := l.server
-	limit := clientsLimit(s.config().MaxMemoryClients, s.bounds.Load())
+	limit := s.clientsLimit()
 	if limit == 0 || s.clientMemory() <= limit || l.now-l.evictedNs < int64(evictEvery) {
 		return
 	}

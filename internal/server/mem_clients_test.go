@@ -5,6 +5,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/server/process"
 )
 
 // memoryKinds are the ways in which a client can have the server keep a megabyte for it. Each returns when the server does.
@@ -61,5 +64,32 @@ func TestClientMemory(t *testing.T) {
 				eventually(t, "nothing is left", func() bool { return s.clientMemory() == before })
 			})
 		})
+	}
+}
+
+// TestClientsGetWhatKeptKeysLeave: their bounds shrink to half as kept keys fill the server, unless something else was configured.
+func TestClientsGetWhatKeptKeysLeave(t *testing.T) {
+	parallel(t)
+	const mib = 1 << 20
+	for _, row := range []struct {
+		policy, clients     string
+		free, limit, unsent int64
+	}{
+		{config.VolatileShort, "0", 30 * mib, 16 * mib, 8 * mib},
+		{config.VolatileShort, "0", 12 * mib, 12 * mib, 6 * mib},
+		{config.VolatileShort, "0", 1 * mib, 8 * mib, 4 * mib},
+		{config.VolatileShort, "20mb", 1 * mib, 20 * mib, 8 * mib},
+		{"volatile-ttl", "0", 1 * mib, 16 * mib, 8 * mib},
+	} {
+		s := newServer(t, nil)
+		s.bounds.Store(new(process.BoundsWithin(64 * mib)))
+		serveLoaded(t, s)
+		c := dial(t, s)
+		leaveRoom(t, s, c)
+		c.expect(fmt.Sprintf("CONFIG SET maxmemory-policy %s maxmemory-clients %s maxmemory %d", row.policy, row.clients, s.keptMemory()+row.free), "OK")
+		isNear := func(got, want int64) bool { return max(got-want, want-got) < mib/8 }
+		if limit, unsent := s.clientsLimit(), s.unsentLimit(); !isNear(limit, row.limit) || !isNear(unsent, row.unsent) {
+			t.Errorf("%+v: clients may take %d bytes, and leave %d unread", row, limit, unsent)
+		}
 	}
 }

@@ -106,7 +106,11 @@ func TestClientsLimit(t *testing.T) {
 		{config.Share{Percent: 10}, process.BoundsWithin(0), 0},
 		{config.Share{Percent: 1}, process.BoundsWithin(1 << 20), leastClientsBytes},
 	} {
-		if got := clientsLimit(row.set, &row.bounds); got != row.want {
+		var s Server
+		s.settings.Store(new(config.Default()))
+		s.config().MaxMemoryClients = row.set
+		s.bounds.Store(&row.bounds)
+		if got := s.clientsLimit(); got != row.want {
 			t.Errorf("%+v within %+v: %d, not %d", row.set, row.bounds, got, row.want)
 		}
 	}
