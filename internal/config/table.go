@@ -54,7 +54,7 @@ var working = []directive{
 		field: func(c *Config) any { return &c.MaxMemoryBytes }, givenMatters: true},
 	{name: "maxmemory-policy", kind: maxMemoryPolicies, value: VolatileShort,
 		help:  "which keys a full server evicts: volatile-short for those of limits of an hour or less, noeviction for none",
-		field: func(c *Config) any { return &c.MaxMemoryPolicy }, givenMatters: true},
+		field: func(c *Config) any { return &c.MaxMemoryPolicy }},
 	{name: "maxmemory-clients", kind: memory{percent: true}, value: "0", field: func(c *Config) any { return &c.MaxMemoryClients }},
 	{name: "databases", kind: databaseCount{integer{1, maxInt}}, value: "16", when: atStart, field: func(c *Config) any { return &c.Databases }},
 

@@ -53,6 +53,7 @@ func TestRewriteLeavesDefaultsOut(t *testing.T) {
 		{"timeout", "5", after / 100 * 75, usual},
 		{"maxmemory", "0", 0, usual},
 		{"maxmemory", "10mb", 10 << 20, usual},
+		{"maxmemory-policy", usual, after / 100 * 75, usual},
 		{"maxmemory-policy", config.NoEviction, after / 100 * 75, config.NoEviction},
 	} {
 		path := filepath.Join(t.TempDir(), "cellserver.conf")
@@ -75,7 +76,8 @@ func TestRewriteLeavesDefaultsOut(t *testing.T) {
 			t.Errorf("%s %s: %d with %s, %v", row.name, row.value, c.MaxMemoryBytes, c.MaxMemoryPolicy, err)
 		}
 		text, err := os.ReadFile(path)
-		if want := strings.Count(row.name, "maxmemory"); err != nil || strings.Count(string(text), "maxmemory") != want {
+		namesDefault := strings.Contains(string(text), usual) || row.name != "maxmemory" && strings.Contains(string(text), "maxmemory ")
+		if err != nil || namesDefault {
 			t.Errorf("%s %s: the file has %q, %v", row.name, row.value, text, err)
 		}
 	}
