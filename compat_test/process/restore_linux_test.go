@@ -118,7 +118,7 @@ func TestRestoreRefusals(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	small, large := backupOf(t, 5, 0), backupOf(t, 50_000, 0)
-	for policy, text := range map[string]string{"noeviction": "OOM", "volatile-ttl": "has reached maxmemory"} {
+	for policy, text := range map[string]string{"volatile-short": "OOM", "noeviction": "OOM", "volatile-ttl": "has reached maxmemory"} {
 		n := harness.StartSingleStore(t, "--shards", "1", "--maxmemory-policy", policy)[0]
 		n.Do(t, "CONFIG", "SET", "maxmemory", harness.InfoNumber(t, n.Client, "used_memory")+3<<20)
 		wantRestore(t, n.URL(), large, 1, text)

@@ -38,7 +38,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} runs, and does not answer calls as configured"
-          why: It is still loading, can't save, is out of memory, lacks replicas, has not synced with its master or is cut off from its master or cluster.
+          why: It is still loading, can't save, lacks replicas, has not synced with its master or is cut off from its master or cluster.
           todo: The path /readyz on the metrics port names the reason.
 
       # A script that caused a failover ends seconds later, so the counter catches what a scrape would miss.
@@ -147,14 +147,16 @@ groups:
           why: A crash loses all changes to callers and all usage since the last snapshot.
           todo: Send CONFIG SET appendonly yes, and add appendonly yes to the end of its configuration.
 
+      # By default only the keys of short limits are evicted, which is how a server gets through a flood. Where maxmemory-policy
+      # allows more, CellserverEvictsBudgets and CellserverEvictsTickets fire too.
       - alert: CellserverEvictsKeys
         expr: rate(cellserver_evicted_keys_total[5m]) > 0
         for: 10m
-        labels: {severity: warning}
+        labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }} forgets keys that are in use"
-          why: A caller whose key is evicted has a full limit again, even for a month's budget, so more passes than the limits allow.
-          todo: Raise maxmemory, or find out who sends so many different keys.
+          why: A caller whose key is evicted has a full limit again, so more passes than the limits allow.
+          todo: Run cellserver status, which names the limit. Unless it is being flooded with made-up names, give the server more memory.
 
       - alert: CellserverEvictsBudgets
         expr: |
@@ -186,14 +188,31 @@ groups:
           why: The calls that they had sent get no decision.
           todo: Look for clients that do not read their replies, or give the server more memory.
 
+      # Under the default maxmemory-policy only the keys that are never evicted count, since the others make room for each other.
       - alert: CellserverMemoryIsNearlyFull
-        expr: cellserver_memory_used_bytes / (cellserver_memory_max_bytes > 0) > 0.9
+        expr: |
+          cellserver_memory_kept_bytes / (cellserver_memory_kept_max_bytes > 0) > 0.8
+            or (cellserver_memory_used_bytes / (cellserver_memory_max_bytes > 0) > 0.9 unless cellserver_memory_kept_max_bytes > 0)
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of maxmemory"
-          why: At maxmemory it evicts keys or, with noeviction, answers calls with an OOM error.
-          todo: Raise maxmemory, or choose now which of the two it does (maxmemory-policy).
+          summary: >-
+            {{ $labels.instance }} is {{ $value | humanizePercentage }} full
+            {{- range printf "cellserver_memory_kept_largest_ratio{job=%q,instance=%q}" $labels.job $labels.instance | query }},
+            and about {{ .Value | humanizePercentage }} of what it keeps is {{ .Labels.keys }}{{ end }}
+          why: At 100%, calls that need a new key of over an hour get OOM. Another maxmemory-policy evicts such keys, or refuses all new keys.
+          todo: Give the server more memory, or find out who makes up so many names. See docs/operate/memory.md#when-the-server-is-full
+
+      - alert: CellserverMemoryIsFull
+        expr: max without (kind) (cellserver_problems{kind="memory_full"}) == 1 or increase(cellserver_oom_calls_total[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            {{ $labels.instance }} refuses new keys because it is full
+            {{- range printf "cellserver_memory_kept_largest_ratio{job=%q,instance=%q}" $labels.job $labels.instance | query }},
+            and about {{ .Value | humanizePercentage }} of what it keeps is {{ .Labels.keys }}{{ end }}
+          why: New callers of a budget get OOM and no decision, so they have no limit, or no service. When a period ends, all its callers are new.
+          todo: Give the server more memory, or find out who makes up so many names. See docs/operate/memory.md#when-the-server-is-full
 
       - alert: CellserverConnectionsNearLimit
         expr: cellserver_connections / cellserver_max_connections > 0.9 or rate(cellserver_connections_refused_total{reason="maxclients"}[5m]) > 0

@@ -27,6 +27,8 @@ tests:
       - {series: 'cellserver_evicted_budgets_total{instance="bad"}', values: '0+1x60'}
       - {series: 'cellserver_memory_used_bytes{instance="bad"}', values: '95x60'}
       - {series: 'cellserver_memory_max_bytes{instance="bad"}', values: '100x60'}
+      - {series: 'cellserver_memory_kept_max_bytes{instance="bad"}', values: '0x60'}
+      - {series: 'cellserver_oom_calls_total{instance="bad"}', values: '0+1x60'}
       - {series: 'cellserver_connections{instance="bad"}', values: '95x60'}
       - {series: 'cellserver_max_connections{instance="bad"}', values: '100x60'}
       - {series: 'cellserver_pass_duration_seconds_bucket{instance="bad",le="0.01"}', values: '0+98x60'}
@@ -66,6 +68,7 @@ tests:
       - {series: 'cellserver_evicted_budgets_total{instance="good"}', values: '5x60'}
       - {series: 'cellserver_memory_used_bytes{instance="good"}', values: '89x60'}
       - {series: 'cellserver_memory_max_bytes{instance="good"}', values: '100x60'}
+      - {series: 'cellserver_oom_calls_total{instance="good"}', values: '5x60'}
       - {series: 'cellserver_connections{instance="good"}', values: '89x60'}
       - {series: 'cellserver_max_connections{instance="good"}', values: '100x60'}
       - {series: 'cellserver_pass_duration_seconds_bucket{instance="good",le="0.01"}', values: '0+100x60'}
@@ -107,6 +110,7 @@ tests:
           - {labels: '{alertname="CellserverEvictsClients", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverEvictsBudgets", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverMemoryIsNearlyFull", instance="bad"}', value: 1}
+          - {labels: '{alertname="CellserverMemoryIsFull", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverConnectionsNearLimit", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverSlow", instance="bad"}', value: 1}
           - {labels: '{alertname="CellserverErrors", instance="bad"}', value: 1}
@@ -229,6 +233,40 @@ tests:
           - {labels: '{alertname="CellserverReplicaMissing", instance="lost-all"}', value: 1}
           - {labels: '{alertname="CellserverReplicaMissing", instance="cluster-none"}', value: 1}
           - {labels: '{alertname="CellserverReplicaMissing", instance="cluster-fewer"}', value: 1}
+
+  # A server that is full of short keys is well. One whose kept keys grow is warned of by name, and then again, until it has room.
+  - interval: 1m
+    input_series:
+      - {series: 'cellserver_memory_used_bytes{job="j",instance="short"}', values: '100x60'}
+      - {series: 'cellserver_memory_max_bytes{job="j",instance="short"}', values: '100x60'}
+      - {series: 'cellserver_memory_kept_bytes{job="j",instance="short"}', values: '72x60'}
+      - {series: 'cellserver_memory_kept_max_bytes{job="j",instance="short"}', values: '90x60'}
+      - {series: 'cellserver_memory_kept_bytes{job="j",instance="long"}', values: '81x19 90x19 45x20'}
+      - {series: 'cellserver_memory_kept_max_bytes{job="j",instance="long"}', values: '90x60'}
+      - {series: 'cellserver_memory_kept_largest_ratio{job="j",instance="long",keys="tickets"}', values: '0.62x39 stale'}
+      - {series: 'cellserver_problems{job="j",instance="long",kind="memory_full"}', values: '0x19 1x19 0x20'}
+      - {series: 'cellserver_oom_calls_total{job="j",instance="long"}', values: '0x24 1+1x14 15x20'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 19m
+        exp_samples:
+          - {labels: '{alertname="CellserverMemoryIsNearlyFull", instance="long"}', value: 1}
+      - expr: count by (alertname, instance) (ALERTS{alertname="CellserverMemoryIsFull", alertstate="firing"})
+        eval_time: 21m
+        exp_samples:
+          - {labels: '{alertname="CellserverMemoryIsFull", instance="long"}', value: 1}
+      - expr: ALERTS
+        eval_time: 46m
+        exp_samples: []
+    alert_rule_test:
+      - alertname: CellserverMemoryIsFull
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: j, instance: long, severity: critical}
+            exp_annotations:
+              summary: long refuses new keys because it is full, and about 62% of what it keeps is tickets
+              why: New callers of a budget get OOM and no decision, so they have no limit, or no service. When a period ends, all its callers are new.
+              todo: Give the server more memory, or find out who makes up so many names. See docs/operate/memory.md#when-the-server-is-full
 
   # What was counted before the first scrape alerts too, and shares go by calls.
   - interval: 1m

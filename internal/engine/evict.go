@@ -134,7 +134,10 @@ func (e *Engine) evicted(key *Key, v Value) {
 
 // isBudget reports whether the key that is being evicted counts in Stats.EvictedBudgets.
 func (e *Engine) isBudget(key *Key, v Value) bool {
-	level, left := e.VisitedLevel(key.DB, v)&^eviction.Short, v.ExpiryMillis-1-e.now/nanosPerMilli
+	if e.keepsLong {
+		return false // only short keys are evicted, however much they have spent
+	}
+	level, left := e.VisitedLevel(key.DB, v), v.ExpiryMillis-1-e.now/nanosPerMilli
 	if !v.IsTAT() && level != eviction.Unknown {
 		left /= 2 // a sliding counter lives for two periods
 	}

@@ -111,6 +111,8 @@ func noteError[Text string | []byte](c *conn, cmd *operation, words [][]byte, re
 	switch {
 	case source == fromScript:
 		key.Code = "an error that the script returns"
+	case source == fromFailedScript && key.Code == health.OutOfMemory: // the script is not at fault
+		key.Weight = health.Failure
 	case source == fromFailedScript:
 		key.Code, key.Weight = "a script's error", health.Failure
 	case key.Code == health.WrongPassword, cmd.Name == "auth": // noteLoginFailure has it
@@ -156,7 +158,7 @@ func describeError(cmd *operation, words [][]byte, key health.ErrorKey, source e
 	e := health.ErrorOfReply(cmd.fullName, key.Code, reply)
 	namesPolicy := cmd.isOnIdentity || cmd.verb != 0
 	switch {
-	case source == fromFailedScript:
+	case source == fromFailedScript && key.Code != health.OutOfMemory:
 		e.Remedy = "Look for the error in that application's log."
 	case key.Code == health.NoScript && len(words) > 1:
 		e.Script = fmt.Sprintf("%.*s", shaDigits+1, words[1])

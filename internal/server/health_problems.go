@@ -24,6 +24,7 @@ import (
 func (s *Server) keepWatchingHealth() {
 	s.health.Run(func(working, resting time.Duration) bool {
 		s.policies.Drift.Expire()
+		s.watchKeptMemory()
 		return s.standBy(working, resting)
 	})
 }
@@ -78,12 +79,11 @@ func (s *Server) problemKinds(t *stats.Totals) (kinds []string) {
 		}
 	}
 	c, link, files := s.config(), s.status().link, s.store.Status()
-	isFull := c.MaxMemoryBytes > 0 && float64(s.usedMemory()) > problem.NearlyFull*float64(c.MaxMemoryBytes)
+	memory := s.memoryProblemKind(t)
 	add("not_ready", len(s.obstacles()) > 0)
 	add("disk", files.Snapshots.Failed || files.AOF.Err != nil || files.AOF.Stats.LastRewriteFail != nil)
 	add("link_down", link != nil && !link.IsUp())
-	add("memory", isFull && t.Engine.Evicted == 0)
-	add("eviction", isFull && t.Engine.Evicted > 0)
+	add(memory, memory != "")
 	add("clients", float64(s.clients()) > problem.NearlyFull*float64(c.MaxClients))
 	add("policy_file", s.policies.Status().LoadFailed)
 	add("policies_differ", len(s.policies.Drift.Differing()) > 0)

@@ -52,6 +52,7 @@ type maxMemory struct {
 	warmUp warmUp
 
 	keys, budgets, tickets evictionWarning
+	kept                   keptWatch
 }
 
 // applyMaxMemory warns, in Redis's words, if the server already uses more than the new maxmemory. Eviction then begins at once.

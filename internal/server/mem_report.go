@@ -15,7 +15,7 @@ import (
 // An evictionWarning is about one sort of loss.
 type evictionWarning struct {
 	logging, naming interval
-	last            atomic.Pointer[info.Evicted]
+	last            atomic.Pointer[info.Share]
 }
 
 // An interval holds the uptime from which something is due again.
@@ -31,7 +31,7 @@ func (w *evictionWarning) note(e *engine.Engine, isBudget bool, uptime time.Dura
 	if !w.naming.isDue(uptime, 10*time.Millisecond) {
 		return false
 	}
-	last := &info.Evicted{Name: e.DescribeEvicted(isBudget)}
+	last := &info.Share{Name: e.DescribeEvicted(isBudget)}
 	if share, isKnown := e.EvictedShare(isBudget); isKnown {
 		last.Percent = max(1, int(math.Round(100*share)))
 	}
@@ -39,11 +39,11 @@ func (w *evictionWarning) note(e *engine.Engine, isBudget bool, uptime time.Dura
 	return w.logging.isDue(uptime, time.Minute)
 }
 
-func (w *evictionWarning) evicted() info.Evicted {
+func (w *evictionWarning) evicted() info.Share {
 	if last := w.last.Load(); last != nil {
 		return *last
 	}
-	return info.Evicted{}
+	return info.Share{}
 }
 
 func (w *evictionWarning) describe() string {

@@ -80,6 +80,7 @@ func (s *Server) reportMemory() info.Memory {
 		Scripts: s.scripts.Count(), ScriptBytes: s.scripts.CacheBytes(),
 	}
 	m.Exceeded, m.Exceeding = s.maxmemory.exceeded.Read(s.clock.Now())
+	m.Kept = s.reportKept()
 	m.LastEvicted, m.LastEvictedBudget = s.maxmemory.keys.evicted(), s.maxmemory.budgets.evicted()
 	return m
 }

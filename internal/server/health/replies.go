@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+
+	"github.com/cellserver/cellserver/internal/server/problem"
 )
 
 // The codes of the replies that are not simply failures.
@@ -11,6 +13,7 @@ const (
 	Moved, Ask    = "MOVED", "ASK"
 	NoScript      = "NOSCRIPT"
 	WrongPassword = "WRONGPASS"
+	OutOfMemory   = "OOM"
 )
 
 // remedies has the codes that the server's own errors begin with.
@@ -26,7 +29,7 @@ var remedies = map[string]string{
 	Moved:         "",
 	Ask:           "",
 	"READONLY":    "Connect that client to the master.",
-	"OOM":         "Give the server more memory, and raise maxmemory.",
+	OutOfMemory:   "Give the server more memory, and raise maxmemory if you have set it.",
 	"BUSY":        "Find the script with SLOWLOG GET, or end it with SCRIPT KILL.",
 	"TRYAGAIN":    "If nobody is moving slots, end the move with redis-cli --cluster fix.",
 	"NOREPLICAS":  "Start its replicas.",
@@ -47,6 +50,9 @@ var codes = func() map[string]string {
 // Code returns the code of an error reply without its '-'. It allocates nothing, and never returns a
 // word that a client has chosen: any other code becomes "an error".
 func Code[Text string | []byte](reply Text) string {
+	if problem.IsOutOfMemory(reply) {
+		return OutOfMemory
+	}
 	end := 0
 	for end < len(reply) && 'A' <= reply[end] && reply[end] <= 'Z' {
 		end++
@@ -67,6 +73,8 @@ func ErrorOfReply(command, code, reply string) Error {
 	switch code {
 	case "NOAUTH":
 		e.Kind = "login"
+	case OutOfMemory:
+		e.Page = problem.FullPage
 	case Moved:
 		e.What += ", which only a cluster client follows,"
 	}

@@ -60,13 +60,22 @@ type Memory struct {
 
 	Exceeded, Exceeding time.Duration // over maxmemory: in all, and since it last began
 
-	LastEvicted, LastEvictedBudget Evicted
+	Kept                           Kept
+	LastEvicted, LastEvictedBudget Share // what has lost a key, and its part of the memory for keys then
 }
 
-// Evicted is what has lost a key.
-type Evicted struct {
-	Name    string // of the limit, or the kind of key
-	Percent int    // of the memory for keys that it had then; 0: not known
+// Kept describes the memory that volatile-short never frees. Under other policies, it has only IsFull.
+type Kept struct {
+	Bytes    int64
+	CapBytes int64 // from which new keys of long limits are refused; 0: there is none
+	IsFull   bool  // new keys are refused now
+	Largest  Share // of the kept keys; known only near the cap
+}
+
+// A Share is the part of some memory that a limit or a kind of key has.
+type Share struct {
+	Name    string
+	Percent int // 0: not known
 }
 
 // Replication is a server's place among masters and replicas.

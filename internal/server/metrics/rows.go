@@ -83,7 +83,7 @@ var limitMetrics = []metricRow{
 	one(counter, "cellserver_expired_keys_total", "Keys that were reclaimed because they had expired, as a limit's key does when the limit resets.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.Expired) }),
 	one(counter, "cellserver_evicted_keys_total", "Live keys that were removed because of maxmemory: their callers start with a full limit.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.Evicted) }),
 	one(counter, "cellserver_evicted_tickets_total", "Tickets among the evicted keys, open or settled: their requests may be charged twice.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.EvictedTickets) }),
-	one(counter, "cellserver_evicted_budgets_total", "Evicted bans, keys with over an hour left, and keys that have spent over one token and 10% of their limit: their callers' limits reset.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.EvictedBudgets) }),
+	one(counter, "cellserver_evicted_budgets_total", "Evicted bans, keys with over an hour left, and keys that have spent over one token and 10% of their limit: their callers' limits reset. volatile-short counts none.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.Engine.EvictedBudgets) }),
 	one(gauge, "cellserver_open_tickets", "Reservations that are not settled. One counts once for each hash slot of its callers.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.OpenTickets) }),
 	one(gauge, "cellserver_tickets_bytes", "Estimated memory of open and settled tickets.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.TicketBytes) }),
 }
@@ -191,6 +191,14 @@ var clientMetrics = []metricRow{
 var memoryMetricRows = []metricRow{
 	one(gauge, "cellserver_memory_used_bytes", "Memory in use, as maxmemory counts it.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.memory.UsedBytes) }),
 	one(gauge, "cellserver_memory_max_bytes", "The setting maxmemory, or 0 for no limit.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.config.MaxMemoryBytes) }),
+	one(gauge, "cellserver_memory_kept_bytes", "Memory that volatile-short never evicts: long limits, tickets, assignments and the server's own. 0 under other policies.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.memory.Kept.Bytes) }),
+	one(gauge, "cellserver_memory_kept_max_bytes", "The kept memory from which new keys of long limits are refused, or 0 if there is no such cap.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.memory.Kept.CapBytes) }),
+	{"cellserver_memory_kept_largest_ratio", "Estimated share of the limit or kind of key that takes most of the kept memory. Present only from 80% of the cap.", gauge, "keys", func(s *scrape, _ *stats.Totals, tell tell) {
+		if largest := s.memory.Kept.Largest; largest.Name != "" {
+			tell(float64(largest.Percent)/100, largest.Name)
+		}
+	}},
+	one(counter, "cellserver_oom_calls_total", "Calls that got OOM and no decision, because the server had no room for them.", func(_ *scrape, t *stats.Totals) float64 { return float64(t.OutOfMemoryReplies) }),
 	{"cellserver_memory_part_bytes", "Parts of the memory in use.", gauge, "part", func(s *scrape, _ *stats.Totals, tell tell) {
 		tell(float64(s.memory.EntryBytes), "keys")
 		tell(float64(s.memory.ClientBytes), "clients")

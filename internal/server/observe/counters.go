@@ -3,6 +3,8 @@ package observe
 import (
 	"slices"
 	"time"
+
+	"github.com/cellserver/cellserver/internal/server/problem"
 )
 
 // Activity counts routine work.
@@ -36,13 +38,14 @@ func (a *Activity) Sweep(spent time.Duration, cutShort bool) {
 // Counters count what a loop's connections did, and what else was done on its shard.
 type Counters struct {
 	Activity
-	Commands          uint64 // calls of all commands
-	ErrorReplies      uint64
-	QueryLimitCloses  uint64 // connections closed because they sent too much,
-	OutputLimitCloses uint64 // because they read too little,
-	EvictedClients    uint64 // and because all together took too much memory
-	ByCommand         []CommandCounters
-	Errors            map[string]uint64 // by first word
+	Commands           uint64 // calls of all commands
+	ErrorReplies       uint64
+	OutOfMemoryReplies uint64 // among those
+	QueryLimitCloses   uint64 // connections closed because they sent too much,
+	OutputLimitCloses  uint64 // because they read too little,
+	EvictedClients     uint64 // and because all together took too much memory
+	ByCommand          []CommandCounters
+	Errors             map[string]uint64 // by first word
 }
 
 // CommandCounters count the uses of one command.
@@ -63,6 +66,7 @@ func (c *Counters) Add(other *Counters) {
 	c.Activity.add(&other.Activity)
 	c.Commands += other.Commands
 	c.ErrorReplies += other.ErrorReplies
+	c.OutOfMemoryReplies += other.OutOfMemoryReplies
 	c.QueryLimitCloses += other.QueryLimitCloses
 	c.OutputLimitCloses += other.OutputLimitCloses
 	c.EvictedClients += other.EvictedClients
@@ -88,6 +92,9 @@ const maxErrorKinds = 128
 // Fail counts an error reply, which starts with its '-'. The command is the one that failed, or [NoCommand] if none was begun.
 func (c *Counters) Fail(command int, reply []byte) {
 	c.ErrorReplies++
+	if problem.IsOutOfMemory(reply[1:]) {
+		c.OutOfMemoryReplies++
+	}
 	if command != NoCommand {
 		c.ByCommand[command].Failed++
 	}

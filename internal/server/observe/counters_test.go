@@ -76,7 +76,7 @@ func TestAddCounters(t *testing.T) {
 	sum.Add(&one)
 	sum.Add(&one)
 	if got, want := fmt.Sprintf("%+v", sum), "{Activity:{Reads:2 Writes:4 InputBytes:6 OutputBytes:8 SweepNanos:10 SweepsCutShort:12 Borrowed:40 Sent:42} "+
-		"Commands:14 ErrorReplies:2 QueryLimitCloses:16 OutputLimitCloses:18 EvictedClients:24 "+
+		"Commands:14 ErrorReplies:2 OutOfMemoryReplies:0 QueryLimitCloses:16 OutputLimitCloses:18 EvictedClients:24 "+
 		"ByCommand:[{Calls:20 Rejected:2 Failed:2 Nanos:22}] Errors:map[ERR:2]}"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

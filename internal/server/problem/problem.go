@@ -45,6 +45,7 @@ var Summaries = map[string]string{
 	"login":           "refuses a client's login",
 	"masterauth":      "cannot log in to the other nodes",
 	"memory":          "is nearly out of memory",
+	"memory_full":     "is out of memory, and refuses new keys",
 	"no_failover":     "has no replica that could take over",
 	"no_leader":       "knows no leader",
 	"not_joined":      "lists a node that has not joined",

@@ -64,7 +64,7 @@ func noteRisks(settings map[string]string, r *Report) {
 	switch policy, isBounded := settings["maxmemory-policy"], number(settings["maxmemory"]) > 0; {
 	case policy == config.NoEviction && isBounded:
 		r.add(note, "do not copy maxmemory-policy noeviction: with it, even short limits refuse new callers once the memory is full")
-	case policy != config.NoEviction && policy != config.Default().MaxMemoryPolicy && policy != "":
+	case policy != config.NoEviction && policy != config.VolatileShort && policy != "":
 		r.add(note, "do not copy maxmemory-policy %s: with it, a full server can evict budgets and tickets", policy)
 	}
 	if settings["notify-keyspace-events"] != "" {

@@ -190,7 +190,8 @@ func (g group) notes() []string {
 				notes = append(notes, n.name+" "+text)
 			}
 		}
-		add(n.info.Int("evicted_keys") > 0 && checkMemory(n) == nil, "has room now, but has evicted "+evicted(n)+" since its start.")
+		evictions := evictionNote(n)
+		add(evictions != "", evictions)
 		add(n.info.Int("evicted_clients") > 0 && checkEvictedClients(n) == nil && !hasKind(ownProblems(n), "evicted_clients"),
 			"has closed "+describe.Plural(n.info.Int("evicted_clients"), "client")+" for lack of memory since its start.")
 		add(n.info["diverged_file"] != "", "may have had changes that its master lacks, and has set its keys aside in "+n.info["diverged_file"]+

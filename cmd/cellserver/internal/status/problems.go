@@ -139,48 +139,6 @@ func checkReady(n *node) *problem {
 	return nil
 }
 
-func checkMemory(n *node) *problem {
-	used, most := n.info.Int("used_memory"), n.info.Int("maxmemory")
-	isFull := most > 0 && float64(used) > shared.NearlyFull*float64(most)
-	p := &problem{Kind: "memory", Remedy: "Give it more memory, and raise maxmemory.", Page: "docs/operate/memory.md#maxmemory-and-eviction"}
-	switch {
-	case slices.ContainsFunc(n.info.List("not_ready"), isOfMemory):
-		p.Text = "has reached its maxmemory of " + size(most) + " and cannot evict enough, so calls get OOM."
-	case n.growth("evicted_keys") > 0, isFull && n.info.Int("evicted_keys") > 0:
-		p.Kind, p.Text = "eviction", fmt.Sprintf("has reached its maxmemory of %s and evicted %s, so callers can get more than their limit.", size(most), evicted(n))
-	case isFull:
-		p.Text = fmt.Sprintf("uses %s of its maxmemory of %s.", size(used), size(most))
-	default:
-		return nil
-	}
-	return p
-}
-
-func evicted(n *node) string {
-	keys, budgets := n.info.Int("evicted_keys"), n.info.Int("evicted_budgets")
-	var parts []string
-	add := func(count int64, what, lastField string) {
-		if last := n.info[lastField]; last != "" {
-			what += ", lately " + last
-		}
-		if percent := n.info.Int(lastField + "_perc"); percent > 0 {
-			what += fmt.Sprintf(", with %d%% of the memory for keys", percent)
-		}
-		if count > 0 {
-			parts = append(parts, describe.Number(count)+" "+what)
-		}
-	}
-	add(budgets, "with a ban or a budget", "last_evicted_budget")
-	if n.info["last_evicted_other"] != "" {
-		add(keys-budgets-n.info.Int("evicted_tickets"), "short-lived", "last_evicted_other")
-	}
-	add(n.info.Int("evicted_tickets"), "with a ticket", "")
-	if len(parts) == 0 {
-		return describe.Plural(keys, "key")
-	}
-	return describe.Plural(keys, "key") + " (" + strings.Join(parts, "; ") + ")"
-}
-
 func checkEvictedClients(n *node) *problem {
 	if n.growth("evicted_clients") == 0 {
 		return nil

@@ -6,7 +6,7 @@ import "slices"
 
 // kindsOfTraffic are the problems that come from clients and their load. No restart should wait for them,
 // since it may be their remedy.
-var kindsOfTraffic = []string{"errors", "login", "clients", "evicted_clients", "eviction", "memory"}
+var kindsOfTraffic = []string{"errors", "login", "clients", "evicted_clients", "eviction", "memory", "memory_full"}
 
 // kindsOfRollout are the differences that a rolling restart itself causes, until its last node.
 var kindsOfRollout = []string{"policies_differ", "settings_differ", "users_differ"}
