@@ -18,11 +18,11 @@ type Shortage uint8
 // The shortages.
 const (
 	NoShortage Shortage = iota
-	// ForNewKeys refuses the keys of long limits, tickets of over ShortLife, and long plain strings.
+	// ForNewKeys refuses the keys of long limits, settled tickets of over ShortLife, and long plain strings.
 	// Without KeepLongLimits, every key counts as long.
 	ForNewKeys
-	// ForKnownCallers also refuses what known callers add: assignments, shorter tickets and permits, and
-	// the growth of a value.
+	// ForKnownCallers also refuses what known callers add: assignments, open tickets, shorter settled
+	// tickets and permits, and the growth of a value.
 	ForKnownCallers
 	// ForBlocks also refuses the assignment that blocks a caller, with which an operator ends a flood.
 	ForBlocks
@@ -59,7 +59,9 @@ func (e *Engine) footprintOf(key *Key, v Value, use keyspace.Use) footprint {
 		f.bytes = keyspace.StringBytes(len(key.Bytes), len(v.Bytes))
 	}
 	isOfRequest := slot.IsTicket(key.Bytes) || limitstate.IsPermits(v.Bytes)
-	if isOfRequest && e.endsSoon(v.ExpiryMillis) || limitstate.IsAssignments(v.Bytes) {
+	// An open ticket lasts only until its request is settled. The libraries give each one a day, just in case.
+	isOpenTicket := slot.IsTicket(key.Bytes) && !v.IsTAT()
+	if isOpenTicket || (isOfRequest && e.endsSoon(v.ExpiryMillis)) || limitstate.IsAssignments(v.Bytes) {
 		f.refusedAt = ForKnownCallers
 	}
 	return f

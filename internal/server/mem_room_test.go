@@ -100,7 +100,6 @@ func TestEveryWriterOfLongKeysIsRefusedAtTheCap(t *testing.T) {
 		CL.CHARGE new tokens 1
 		CL.MCHECK acme tokens 1 b api 1 new tokens 1
 		CL.RESERVE t 60000 new tokens 0
-		CL.RESERVE t 86400000 acme tokens 1
 		CL.SETTLE t 259200000 0 acme tokens 5
 		CL.SETTLE t 60000 0 new tokens 5
 		SET new 1
@@ -133,7 +132,7 @@ func TestKnownCallersAndShortLimitsAreDecidedAtTheCap(t *testing.T) {
 	causeShortage(t, s, c, engine.ForNewKeys)
 	expectReplies(t, c, `
 		CL.THROTTLE log LOG 100 86400 20 => [0 100 79 *
-		CL.RESERVE t 3600000 acme tokens 50 acme streams 1 => [0 *
+		CL.RESERVE t 86400000 acme tokens 50 acme streams 1 => [0 *
 		CL.SETTLE u 120000 0 acme tokens 7 => [0 *
 		CL.ACQUIRE permit 1 60000 id => [0 1 1 -1]
 		CL.ASSIGN acme EXEMPT EX 1 => OK
