@@ -127,7 +127,8 @@ func (l *loop) preload(index int, b *batch, calls []*call) {
 func (l *loop) stage(c *call, e *engine.Engine) {
 	c.reply, c.unwritten = c.freshReply(), nothingUnwritten
 	switch {
-	case c.err != nil || l.room.shortage != engine.NoShortage && l.mayNeedRoom(c, e):
+	case c.err != nil:
+	case l.room.shortage != engine.NoShortage && l.mayNeedRoom(c, e): // apply runs it in a trial
 	case c.command.decide != nil:
 		c.err, c.unwritten = c.command.decide(e, &c.key, &c.limit, c.quantity, &c.decision), unwrittenDecision
 	case c.command == l.server.short[shortCheck] && c.check != nil && l.server.policies.IsPlain(c.check):
@@ -168,7 +169,8 @@ func (l *loop) apply(c *call, e *engine.Engine, version int, dst []byte) []byte 
 	isTried := l.room.shortage != engine.NoShortage && err == nil && l.beginTrial(c, e)
 	if err == nil && c.command.decide != nil {
 		decision := &l.decision
-		if err = c.command.decide(e, &c.key, &c.limit, c.quantity, decision); isTried && !l.endTrial() {
+		err = c.command.decide(e, &c.key, &c.limit, c.quantity, decision)
+		if isTried && !l.endTrial() {
 			err = fullError(c.command)
 		}
 		if err == nil {
@@ -180,9 +182,12 @@ func (l *loop) apply(c *call, e *engine.Engine, version int, dst []byte) []byte 
 	*w = resp.Writer{Buf: dst, Version: version}
 	if err != nil {
 		w.Error(c.command.errorText(err))
-	} else if c.command.keyed(l.server, c, w); isTried && !l.endTrial() {
-		w.Buf = w.Buf[:len(dst)]
-		w.Error(fullError(c.command).Error())
+	} else {
+		c.command.keyed(l.server, c, w)
+		if isTried && !l.endTrial() {
+			w.Buf = w.Buf[:len(dst)]
+			w.Error(fullError(c.command).Error())
+		}
 	}
 	if w.Buf[len(dst)] == '-' {
 		l.countError(c.command, w.Buf[len(dst):])

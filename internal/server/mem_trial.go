@@ -23,7 +23,7 @@ func mayAdd(row *command.Command) bool {
 func (c *operation) isScript() bool { return c.Name == "eval" || c.Name == "evalsha" }
 
 // harmless has the commands without keys that change nothing, but lack the flag ReadOnly.
-var harmless = []string{"ping", "echo", "time", "info", "select", "unwatch", "eval_ro", "evalsha_ro"}
+var harmless = []string{"ping", "echo", "time", "info", "select", "eval_ro", "evalsha_ro"}
 
 // isUndoable reports whether a trial can take back all that a command does. A script judges its commands itself.
 func (c *operation) isUndoable() bool {
@@ -120,14 +120,19 @@ func (l *loop) runIfRoom(c *conn, t *transaction, w *resp.Writer) {
 // such as PUBLISH, ends the trial if keys have been changed: the script fails there, or else may finish.
 func judgeMemory(l *loop, _ *conn, cmd *operation, words [][]byte, _ way) error {
 	trial := &l.room.trial
-	switch {
-	case !trial.IsOpen() && cmd.Has(command.DenyOOM) && l.fillsMemory(words), trial.HasFailed():
-		return errOOM
-	case !trial.IsOpen() || cmd.isUndoable() || !trial.HasWrites() && !cmd.Has(command.Write):
+	if !trial.IsOpen() {
+		if cmd.Has(command.DenyOOM) && l.fillsMemory(words) {
+			return errOOM
+		}
 		return nil
-	case !trial.Fits():
+	}
+	changesKeys := trial.HasWrites() || cmd.Has(command.Write)
+	isFinal := changesKeys && !cmd.isUndoable()
+	if trial.HasFailed() || (isFinal && !trial.Fits()) {
 		return errOOM
 	}
-	l.endTrial()
+	if isFinal {
+		l.endTrial()
+	}
 	return nil
 }
