@@ -200,9 +200,13 @@ func (l *loop) runScript(c *conn, program *script.Program, keys, args [][]byte, 
 	run.yieldAt, run.isBusy, run.hasFailed = l.busyFrom(), false, false
 	run.swapLast()
 	start := len(w.Buf)
-	owes, isTried := false, !run.readOnly && !program.Flags.AllowOOM
-	fits := l.asWhole(isTried, func() { owes = l.server.scripts.Run(program, keys, args, run, w) })
-	if !fits && !bytes.HasPrefix(w.Buf[start:], []byte("-"+errOOM)) { // its own error also names the line
+	owes, isTried, hasWritten := false, !run.readOnly && !program.Flags.AllowOOM, false
+	fits := l.asWhole(isTried, func() {
+		owes = l.server.scripts.Run(program, keys, args, run, w)
+		hasWritten = l.room.trial.HasWrites()
+	})
+	// The script's reply stands if it rests on no undone write, or is the error itself, with its line.
+	if !fits && hasWritten && !bytes.HasPrefix(w.Buf[start:], []byte("-"+errOOM)) {
 		w.Buf, run.hasFailed = w.Buf[:start], true
 		w.Error(errOOM.Error())
 	}
