@@ -38,7 +38,7 @@ const (
 // limits is how many a flood has in each class.
 type limits [3]int
 
-// safePercent returns a share of the memory that a limit keeps against a flood, by docs/operate/memory.md.
+// safePercent returns a share of the memory that a limit keeps against a flood, by docs/dev/decisions/0030-eviction-by-shares.md.
 func safePercent(class int, flood limits) int {
 	parts := [3]float64{1, 3, 12}
 	all := parts[class]
@@ -341,7 +341,7 @@ func TestLimitsAreIsolated(t *testing.T) {
 	}
 }
 
-// printKeptShares prints the table of docs/operate/memory.md. Each figure is the lowest of one shard and four, and
+// printKeptShares prints the table of docs/dev/decisions/0030-eviction-by-shares.md. Each figure is the lowest of one shard and four, and
 // of long names against short ones and the reverse.
 func printKeptShares(t *testing.T) {
 	const filled = 95

@@ -39,6 +39,9 @@
 // new keys once SparedBytes is above the limit. It also spares open tickets, which EvictTickets removes: call that in
 // place of Evict while TicketsGoFirst says so.
 //
+// Under KeepLongLimits, Evict spares every key but those that a limit of up to ShortLife has written (level.go). The
+// caller then bounds SparedBytes: while it has a Shortage, it runs the calls that may need room in a Trial.
+//
 // # Rankings
 //
 // The ranking of refusals (top.go) includes the calls of blocked and banned callers, and those that a

@@ -14,7 +14,7 @@ import (
 	"github.com/cellserver/cellserver/keyspace"
 )
 
-// This file checks the guarantees of docs/operate/memory.md after each step of a random sequence.
+// This file checks the guarantees of docs/dev/decisions/0030-eviction-by-shares.md after each step of a random sequence.
 
 // A sharedLimit has callers who spend little, and others who spend much. # is the caller's number.
 type sharedLimit struct {
