@@ -19,7 +19,7 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 	if entry.Exists() {
 		stored = *entry.Value()
 	}
-	if !entry.Exists() && e.hasStrings(key.DB) || e.trial != nil {
+	if mayBeString := !entry.Exists() && e.hasStrings(key.DB); mayBeString || e.trial != nil {
 		return e.throttleInSteps(key, limit, quantity, decision)
 	}
 	e.countLookup(stored)
@@ -44,7 +44,9 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 		e.deleted(key)
 	case gcra.Store:
 		if use := e.setLevel(levelAfter(limit, decision)); entry.Exists() {
-			table.Mark(entry, len(key.Bytes), use)
+			if use != entry.Use() { // seldom, and Mark is too large to inline
+				table.Mark(entry, len(key.Bytes), use)
+			}
 			*entry.Value() = decision.TAT
 		} else {
 			table.InsertAt(key.place, key.Hash, key.Bytes, decision.TAT, e.now, use)

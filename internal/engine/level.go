@@ -114,8 +114,8 @@ func (e *Engine) noteStateDecision(key *Key, entry keyspace.StringEntry, decisio
 
 // markRefused records how a refused key stands, which is news if its limit was lowered.
 func (e *Engine) markRefused(key *Key, entry keyspace.Entry, decision *gcra.Decision) {
-	if e.hasLevel(entry) {
-		e.databases[key.DB].Mark(entry, len(key.Bytes), useAfterRefusal(decision))
+	if use := useAfterRefusal(decision); use != entry.Use() && e.hasLevel(entry) {
+		e.databases[key.DB].Mark(entry, len(key.Bytes), use)
 	}
 }
 

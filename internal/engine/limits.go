@@ -69,7 +69,9 @@ func (e *Engine) ThrottleAll(requests []Request) ([]gcra.Decision, error) {
 			missing = true
 		case d.Write == gcra.Store && r.Quantity > 0 && e.trial == nil: // what carryOut would do, without its three calls
 			e.countAllowed(&r.Key, r.Quantity)
-			e.databases[r.Key.DB].Mark(r.entry, len(r.Key.Bytes), e.setLevel(levelAfter(&r.Limit, d)))
+			if use := e.setLevel(levelAfter(&r.Limit, d)); use != r.entry.Use() {
+				e.databases[r.Key.DB].Mark(r.entry, len(r.Key.Bytes), use)
+			}
 			before := *r.entry.Value()
 			*r.entry.Value() = d.TAT
 			e.decided(&r.Key, &r.Limit, r.Quantity, before, d)
