@@ -69,11 +69,11 @@ func (e *Engine) footprintOf(key *Key, v Value, use keyspace.Use) footprint {
 
 // MayNeedRoom reports whether any shortage could refuse a call on a limit. One that cannot needs no Trial.
 func (e *Engine) MayNeedRoom(key *Key, limit *gcra.Limit) bool {
-	if e.keepsLong && isShort(limit) {
-		return false
-	}
-	return limit.Window && limit.Kind == gcra.Log || !e.isKept(key)
+	grows := limit.Window && limit.Kind == gcra.Log
+	return !e.alwaysHasRoom(limit) && (grows || !e.isKept(key))
 }
+
+func (e *Engine) alwaysHasRoom(limit *gcra.Limit) bool { return e.keepsLong && isShort(limit) }
 
 // isKept reports whether a key is live, and not short.
 func (e *Engine) isKept(key *Key) bool {
@@ -84,7 +84,7 @@ func (e *Engine) isKept(key *Key) bool {
 // FindsRoom reports whether a request may write its key, as far as that can be told before any is written.
 // If not, the trial fails.
 func (e *Engine) FindsRoom(r *Request) bool {
-	if e.trial == nil || e.keepsLong && isShort(&r.Limit) || e.isKept(&r.Key) {
+	if e.trial == nil || e.alwaysHasRoom(&r.Limit) || e.isKept(&r.Key) {
 		return true
 	}
 	return !e.trial.refuses(ForNewKeys, keyspace.EntryBytes(len(r.Key.Bytes)))

@@ -20,7 +20,7 @@ type Trial struct {
 	shortage   Shortage // NoShortage: the trial is not open
 	hasFailed  bool
 	mode       mode
-	hasSkipped bool // a write in the mode optional
+	hasSkipped bool // a write for lack of room, since IfRoom began
 
 	addedBytes [ForBlocks]int // by the first shortage that would refuse them
 
@@ -131,7 +131,10 @@ func (t *Trial) refuses(refusedAt Shortage, bytes int) bool {
 	if t.mode == excused || !t.lacksRoom(refusedAt, bytes) {
 		return false
 	}
-	t.hasSkipped, t.hasFailed = true, t.hasFailed || t.mode == required
+	if t.mode == required {
+		t.hasFailed = true
+	}
+	t.hasSkipped = true
 	return true
 }
 
@@ -142,7 +145,8 @@ func (t *Trial) admits(e *Engine, key *Key, next Value, use keyspace.Use) bool {
 	}
 	entry, former, live := e.findStored(key)
 	from, to := e.footprintOf(key, former, entry.Use()), e.footprintOf(key, next, use)
-	if isSameKey := from.refusedAt != NoShortage && to.refusedAt != NoShortage; isSameKey && to.refusedAt >= from.refusedAt {
+	// A kept key that stays of its kind only grows or shrinks, which is a known caller's need.
+	if staysKept := from.refusedAt != NoShortage && to.refusedAt >= from.refusedAt; staysKept {
 		from, to = footprint{}, footprint{ForKnownCallers, to.bytes - from.bytes}
 	}
 	mayYetExpire := next.ExpiryMillis == NoExpiry
@@ -183,13 +187,14 @@ func (t *Trial) undo() {
 		e := w.engine
 		sinks := e.sinks
 		e.trial, e.sinks = nil, nil
-		if !w.former.IsTAT() {
-			e.Delete(w.key)
-		}
-		if w.former.IsTAT() {
+		switch {
+		case w.former.IsTAT():
 			e.StoreLeveled(w.key, w.former.TATNanos, w.formerLevel)
-		} else if w.wasLive() {
+		case w.wasLive():
+			e.Delete(w.key)
 			e.StoreVerbatimLeveled(w.key, w.former.Bytes, w.former.ExpiryMillis, w.formerLevel)
+		default:
+			e.Delete(w.key)
 		}
 		e.sinks = sinks
 	}
@@ -199,7 +204,8 @@ func (t *Trial) undo() {
 // not hear of the values between.
 func (w *write) tell(isKept bool) {
 	e, key := w.engine, &w.key
-	if !w.wasDead && (!isKept || e.effects == nil) {
+	tellsSinks := isKept && e.effects != nil
+	if !tellsSinks && !w.wasDead {
 		return
 	}
 	entry, v, live := e.findStored(key)
@@ -207,7 +213,7 @@ func (w *write) tell(isKept bool) {
 	switch {
 	case w.wasDead && !live:
 		e.reclaimed(key.DB, key.Bytes)
-	case !isKept || e.effects == nil:
+	case !tellsSinks:
 	case v.IsTAT():
 		e.effects.Set(key.DB, key.Hash, key.Bytes, v.TATNanos)
 	case live:
