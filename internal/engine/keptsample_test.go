@@ -53,6 +53,7 @@ func TestLargestKept(t *testing.T) {
 		{[]keptKeys{{"cl:{bob#}:login:ban", 500, day, ""}}, `bans of policy "login"`, 1},
 		{[]keptKeys{{"quota:bob#", 3000, day, ""}}, `keys named "quota:bob*"`, 1},
 		{[]keptKeys{{"quota:#", 3000, day, ""}, {"blob:#", 200, 0, strings.Repeat("x", 5000)}}, "keys without an expiry", 0.9},
+		{[]keptKeys{{"quota:#", 20_000, day, ""}, {"blob:#", 250, 0, strings.Repeat("x", 300)}}, `keys named "quota:*"`, 0.85},
 		{[]keptKeys{{"cl:{abc}x#12345678", 500, day, ""}}, "tickets", 1},
 		{[]keptKeys{{"secret", 1, day, ""}}, "keys without a common prefix", 1},
 	} {
@@ -70,12 +71,13 @@ func TestLargestKept(t *testing.T) {
 
 // TestKeptSampleIsSmallAndHasNoKeyTwice also holds for a node of a cluster, which has only some slots.
 func TestKeptSampleIsSmallAndHasNoKeyTwice(t *testing.T) {
-	for _, keys := range []int{10, 30_000} {
-		hasher := keyspace.NewHasher().ForSlots()
+	// The first tables have one segment and two, so several places lie in one segment.
+	for _, row := range []struct{ keys, fromSlot, toSlot int }{{10, 0, slot.Count}, {1200, 0, slot.Count}, {30_000, 1700, 3200}} {
+		keys, hasher := row.keys, keyspace.NewHasher().ForSlots()
 		e := keepingEngine(hasher)
 		for i := 0; e.Len(0) < keys; i++ {
 			name := fmt.Appendf(nil, "%x", xxhash.Sum64String(fmt.Sprint(i)))
-			if hash := hasher.Sum(name); keyspace.SlotOfHash(hash)*10/slot.Count == 1 {
+			if hash := hasher.Sum(name); row.fromSlot <= keyspace.SlotOfHash(hash) && keyspace.SlotOfHash(hash) < row.toSlot {
 				e.Store(Key{Hash: hash, Bytes: name}, start+int64(24*time.Hour))
 			}
 		}
