@@ -16,7 +16,8 @@
 // them. When a container's CPU limit changes, the server adjusts GOMAXPROCS, and logs the new limit
 // within 10 seconds.
 //
-// The memory limit is read through a [Gauge], and all that is derived from it follows its changes.
+// The memory limit is the container's, or else the machine's memory. It is read through a [Gauge], and all
+// that is derived from it, such as the default of maxmemory, follows its changes.
 //
 // maxmemory also leaves out garbage, the kernel's network buffers, the AOF's buffer, TLS handshakes,
 // and the connections to a master and to other nodes. While it evicts, the server can exceed

@@ -17,4 +17,6 @@
 //
 // /proc/self/mountinfo lists the groups' folders and the top group in each. In a container, that is often the container's own
 // group.
+//
+// macOS has no control groups, so its memory limit is the machine's memory. On other systems the limit is unknown.
 package cgroup
