@@ -231,8 +231,11 @@ func TestStepsAreWholeAtTheCap(t *testing.T) {
 func TestNewMonthHasRoomAtOnce(t *testing.T) {
 	s, c := startForRoom(t)
 	c.expect(fmt.Sprint("CONFIG SET maxmemory ", (s.keptMemory()+roomForKeys)*16/15), "OK")
+	now := frozenTime(t).UTC()
+	nextMonth := time.Date(now.Year(), now.Month()+2, 1, 0, 0, 0, 0, time.UTC)
+	setTime(s, nextMonth.Add(-time.Millisecond))
 	fill(t, s, "CL.THROTTLE old:# WINDOW 5 MONTH")
-	setTime(s, frozenTime(t).Add(32*24*time.Hour))
+	setTime(s, nextMonth.Add(time.Millisecond))
 	if refused := pipeline(t, s, "CL.THROTTLE new:# WINDOW 5 MONTH", 0, 30_000, 1); refused > 0 {
 		t.Errorf("%d new keys were refused", refused)
 	}
