@@ -242,7 +242,7 @@ func numberAfter(t *testing.T, prefix, text string) int {
 	return n
 }
 
-// fill adds keys until the server evicts some. Long ones get there sooner.
+// fill adds keys of an hourly limit until the server evicts some. Long names get there sooner.
 func (c *container) fill() {
 	c.t.Helper()
 	conn, err := c.dialUnix()
@@ -254,7 +254,7 @@ func (c *container) fill() {
 			var commands []byte
 			prefix := fmt.Sprintf("%0900d:", time.Now().UnixNano())
 			for i := range calls {
-				commands = respclient.Append(commands, "CL.THROTTLE", prefix+strconv.Itoa(i), "15", "1", "3600")
+				commands = respclient.Append(commands, "CL.THROTTLE", prefix+strconv.Itoa(i), "0", "1", "3600")
 			}
 			check(c.t, exchange(conn, commands, calls))
 		}

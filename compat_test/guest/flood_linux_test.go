@@ -42,9 +42,9 @@ func floodAndRestartEach(t *testing.T, s setup, mib int) {
 		}
 		t.Logf("%d names were sent", names)
 	}
-	const customers = 40 // percent, which is within what the manual promises beside these two floods
+	const customers = 40 // percent
 	add(customers, "customer", "99", "1", "864000")
-	add(108-customers, "first", "99", "1", "864000")
+	add(108-customers, "first", "0", "1", "3600")
 	add(25, "second", "LOG", "5", "3600")
 	// A stopping master would not wait for its replicas as long as the emulator needs.
 	next, offset := pods[(slices.Index(pods, master())+1)%len(pods)], master().info("master_repl_offset")

@@ -19,7 +19,7 @@ import (
 // its first client. Garbage and the Go runtime's own reserves do not count. This keeps the figure steady, but maxmemory has to
 // leave room for them.
 //
-// A loop makes room in a shard before it adds keys to it, in steps of some microseconds and for no longer than evictTime, so
+// A loop makes room in a shard before it adds keys to it, in steps of some microseconds and usually for no longer than evictTime, so
 // that clients hardly wait. The server keeps executing calls meanwhile, as Redis does. mem_room.go says what it
 // refuses.
 //
@@ -110,13 +110,14 @@ func (s *Server) makeRoom(of *loop, now int64) (more bool) {
 	c := s.config()
 	if !s.isTight(c) {
 		s.maxmemory.exceeded.Set(now, false)
+		of.room.ceilingBytes = 0
 		return of.packCopy(c)
 	}
 	s.maxmemory.exceeded.Set(now, s.isOverLimit(c))
 	began := s.clock.Uptime()
 	spent, evicted := time.Duration(0), false
 	of.shard.Engine().Advance(now)
-	for more = true; more && spent < evictTime; spent = s.clock.Uptime() - began {
+	for more = true; more && (spent < evictTime || of.isOutgrowing(c)); spent = s.clock.Uptime() - began {
 		switch {
 		case s.shortage(c) != engine.NoShortage && of.reclaim():
 		case s.isTight(c) && of.pack():
@@ -130,7 +131,17 @@ func (s *Server) makeRoom(of *loop, now int64) (more bool) {
 		s.noteEvent(observe.EventEvictionCycle, spent)
 	}
 	s.maxmemory.exceeded.Set(now+int64(spent), s.isOverLimit(c))
+	if !of.isOutgrowing(c) { // or else the next time makes up for this one
+		of.room.ceilingBytes = of.published.TableBytes()
+	}
 	return more
+}
+
+// isOutgrowing reports whether the loop's shard has grown beyond its ceiling, although the server is well beyond maxmemory.
+// Short keys are never refused, so a flood that is faster than eviction must wait for it. The caller must hold the shard.
+func (l *loop) isOutgrowing(c *Config) bool {
+	hasGrown := l.room.ceilingBytes > 0 && l.published.TableBytes() > l.room.ceilingBytes
+	return hasGrown && l.server.lacksRoom(c, -c.MaxMemoryBytes/shortShare)
 }
 
 // reclaim removes some expired keys from the loop's shard, and returns false if it finds few. The caller must hold the shard.

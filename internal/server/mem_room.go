@@ -24,6 +24,9 @@ type room struct {
 	isTight  bool // shards are packed and keys evicted before calls add any
 	shortage engine.Shortage
 	trial    engine.Trial // of the command, transaction or script that is running under a shortage
+
+	// ceilingBytes is what the shard's entries used when eviction last kept pace, or 0 if memory is not tight. The shard guards it.
+	ceilingBytes int64
 }
 
 func keepsLongLimits(c *Config) bool { return c.MaxMemoryPolicy == config.VolatileShort }

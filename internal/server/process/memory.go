@@ -125,11 +125,14 @@ func (m *MemoryWatch) Look(allocated uint64) observe.MemoryHistory {
 // collectOnce frees the garbage of the program's initialization, when its first server starts.
 var collectOnce = sync.OnceFunc(runtime.GC)
 
+// StartupBytes measures for NoteStartup. A test replaces it if its servers must not count each other's memory.
+var StartupBytes = AllocatedBytes
+
 // NoteStartup records how much is in use before the first client. The figure counts towards maxmemory
 // for good, so it must not include garbage, which also differs from one start to the next.
 func (m *MemoryWatch) NoteStartup() {
 	collectOnce()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.history.Startup = AllocatedBytes()
+	m.history.Startup = StartupBytes()
 }
