@@ -115,10 +115,6 @@ var stories = []story{
 		s.fill("CL.THROTTLE api:$n 999 1000 604800", 70)
 		return s.add("CL.THROTTLE api:$n 999 1000 604800 600", 45)
 	}},
-	{"the same with counters", func(s *fullServer) *crowd {
-		s.fill("INCRBY api:$n 1; EXPIRE api:$n 604800", 70)
-		return s.add("INCRBY api:$n 600; EXPIRE api:$n 604800", 45)
-	}},
 	{"a month begins during a steady flood", func(s *fullServer) *crowd {
 		flood, c := s.fill("CL.THROTTLE login:$hex 4 5 900", 80), s.crowd(customers)
 		for percent := range 45 {
@@ -264,6 +260,10 @@ func acrossHandover(s *fullServer, handOver func()) *crowd {
 
 // uncovered are the cases for which the manual promises nothing. They are only compared.
 var uncovered = []story{
+	{"high counters arrive among low ones", func(s *fullServer) *crowd {
+		s.fill("INCRBY api:$n 1; EXPIRE api:$n 604800", 70)
+		return s.add("INCRBY api:$n 600; EXPIRE api:$n 604800", 45)
+	}},
 	{"growth after a flood and a restart", func(s *fullServer) *crowd {
 		s.add("CL.CHECK $uuid anon 1", 200)
 		s.restart()
@@ -328,8 +328,8 @@ func TestLimitsAreIsolated(t *testing.T) {
 		if i >= len(stories) && i%7 != 0 && !harness.Heavy {
 			continue
 		}
-		if cell.name == "counting down against the same counters" {
-			continue // within a limit, the lowest counters go first
+		if strings.HasPrefix(cell.name, "counting ") && strings.HasSuffix(cell.name, " against the same counters") {
+			continue // within a limit, plain counters go by their expiry
 		}
 		t.Run(cell.name, func(t *testing.T) {
 			s := startFullServer(t, harness.Binary(t, false), i)

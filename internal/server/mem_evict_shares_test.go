@@ -71,7 +71,7 @@ type sharesRun struct {
 	story   []string
 	tested  map[string]int // how often each guarantee has protected keys while others were evicted
 
-	hasLostCaller *bool // A small limit rarely loses a caller who keeps calling, so all seeds together may lose one.
+	hasLostCaller *bool // A round can be too long a pause in a small limit, so all seeds together may lose one caller.
 }
 
 func TestEvictionKeepsItsGuarantees(t *testing.T) {
@@ -170,7 +170,7 @@ func (r *sharesRun) grow() {
 	r.cohorts = append(r.cohorts, cohorts...)
 }
 
-// isSmall reports whether a limit has so few keys that the manual does not protect all callers who keep calling.
+// isSmall reports whether a limit has so few keys that only a pause of 1/256 of the memory is safe in it.
 func (r *sharesRun) isSmall(limit sharedLimit) bool {
 	count := func(pattern string) int { return len(strings.Fields(r.c.run("KEYS " + pattern))) }
 	return count(strings.ReplaceAll(limit.key, "#", "*")) < count("*")/16
@@ -258,7 +258,7 @@ func (r *sharesRun) weigh() (all holding, classes [len(classShares)]classHolding
 			all.add(h)
 			class.add(h)
 			class.limits[c.limit].add(h)
-			if c.hasSpentMuch {
+			if isPlainCounter := limit.valueBytes > 0; c.hasSpentMuch && !isPlainCounter { // whose number says nothing
 				class.limits[c.limit].ofMuch.add(h)
 			}
 		}
