@@ -54,6 +54,12 @@ func (m *marks) move(from, to Use, bytes int) {
 	m.add(to, bytes)
 }
 
+// FilledBytes returns what the slots and records of all entries take. Unlike UsedBytes, it follows each entry.
+func (t *Table) FilledBytes() int { return t.marks[0] + t.marks[1] }
+
+// FilledBytes is Table.FilledBytes.
+func (s *Strings) FilledBytes() int { return s.table.FilledBytes() }
+
 // UnmarkedBytes returns how much of UsedBytes belongs to the entries with the use 0, alive or dead. Unused
 // space is shared out by the entries' sizes.
 func (t *Table) UnmarkedBytes() int {

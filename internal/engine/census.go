@@ -39,7 +39,7 @@ type census struct {
 
 	// The shard when the result was complete.
 	takenAt        int64 // Unix ns
-	bytes, keys    int   // bytes that can be evicted
+	bytes, keys    int   // bytes that can be evicted, or half of all if long keys are kept and take more
 	usedBytes      int
 	changes, swaps uint64
 	evictedBytes   int // since then
@@ -116,14 +116,8 @@ func (e *Engine) Census() *eviction.Census {
 // TakeCensus does one step of a census, and returns false at once if none is due. A caller who is about
 // to run short of memory calls it until then.
 func (e *Engine) TakeCensus(expiringOnly bool) (worked bool) {
-	worked = e.stepCensus(expiringOnly)
-	e.census.neededAt = e.now
-	e.recent.Fit(e.census.keys)
-	return worked
-}
-
-func (e *Engine) stepCensus(expiringOnly bool) (worked bool) {
 	c := &e.census
+	c.neededAt = e.now
 	if c.expiringOnly != expiringOnly || c.swaps != e.swaps { // it has counted other keys
 		c.result, c.at, c.expiringOnly, c.swaps = nil, tableCursor{}, expiringOnly, e.swaps
 	}
@@ -136,6 +130,7 @@ func (e *Engine) stepCensus(expiringOnly bool) (worked bool) {
 			return false
 		}
 		c.sample.Begin()
+		e.recent.Fit(e.allKeys())
 		c.stride = max(leastStride, max(e.evictableBytes(), e.UsedBytes()/8)/censusKeys)
 	}
 	for left := censusStepKeys; left > 0; left-- {
@@ -169,10 +164,26 @@ func bytesOf(c *keyspace.Candidate) int { return keyspace.EntryBytes(len(c.Key))
 
 func (e *Engine) finishCensus() {
 	c := &e.census
-	addedBytes := max(0, c.evictedBytes+e.UsedBytes()-c.usedBytes)
-	c.result, c.bytes, c.usedBytes = c.sample.Finish(), e.evictableBytes(), e.UsedBytes()
-	e.recent.Follow(c.result, int64(addedBytes))
+	c.bytes, c.usedBytes = e.evictableBytes(), e.UsedBytes()
+	keptBytes := 0
+	if e.keepsLong { // a census visits all segments, however few short keys they have
+		keptBytes, c.bytes = c.usedBytes-c.bytes, max(c.bytes, c.usedBytes/2)
+	}
+	c.result = c.sample.Finish(int64(keptBytes))
 	c.takenAt, c.changes, c.evictedBytes, c.keys = e.now, e.stats.Changes, 0, e.allKeys()
+	e.recent.Weigh(e.filledBytes())
+	e.recent.Follow(c.result)
+}
+
+// filledBytes is UsedBytes without free space and indexes.
+func (e *Engine) filledBytes() (bytes int) {
+	for db, table := range e.databases {
+		bytes += table.FilledBytes()
+		if e.strings[db] != nil {
+			bytes += e.strings[db].FilledBytes()
+		}
+	}
+	return bytes
 }
 
 func (e *Engine) allKeys() (keys int) {

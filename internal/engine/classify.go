@@ -26,7 +26,9 @@ func (e *Engine) classify(table int, c *keyspace.Candidate) *eviction.Key {
 	} else {
 		k.Spent = c.Deadline - e.now/nanosPerMilli
 	}
-	k.Life = lifeOf(k.Spent)
+	if !e.keepsLong { // short keys are one class, though a sliding counter of an hour lives for two
+		k.Life = lifeOf(k.Spent)
+	}
 	if c.Data != nil {
 		if count, isCounter := limitstate.RoughCount(c.Data); isCounter {
 			k.IsCounts, k.Spent = true, count

@@ -79,7 +79,7 @@ type Stats struct {
 	Skipped uint64 // changes that were kept from the sink of SkipShortLived
 
 	EvictedTickets uint64 // the tickets, open or settled, among Evicted
-	EvictedBudgets uint64 // among Evicted: bans, keys with over an hour left, and keys that have spent a tenth and over one token
+	EvictedBudgets uint64 // among Evicted, unless long limits are kept: bans, keys with over an hour left, and keys that have spent a tenth and over one token
 
 	// A call counts once in these, however many limits it has, and a charge does not count.
 	AllowedCalls, RefusedCalls uint64

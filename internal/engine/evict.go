@@ -18,17 +18,28 @@ type choice struct {
 	censuses       []*eviction.Census
 	uncountedBytes int64
 
-	at      tableCursor
-	evicted uint64 // Stats.Evicted when the round began
+	at    tableCursor
+	round round
+	// sparedRounds counts the last rounds in a row in which all chosen keys were in use.
+	sparedRounds int
 }
+
+// A round is what one pass over all chosen tables has done so far.
+type round struct{ hasEvicted, hasSpared bool }
+
+// stalledRounds is the sparedRounds at which only the end of a generation helps: one, and one after a new census.
+const stalledRounds = 2
 
 // EvictChosen is a step of Evict with ByShares for one of several shards. all has the Census of
 // each that has one, and uncountedBytes is what the others could evict. It returns false if this shard is
-// to lose no key now, or needs TakeCensus first.
-func (e *Engine) EvictChosen(all []*eviction.Census, uncountedBytes int64) (worked bool) {
+// to lose no key now, needs TakeCensus first, or waits because all chosen keys were used lately.
+func (e *Engine) EvictChosen(all []*eviction.Census, uncountedBytes int64, u eviction.Urgency) (worked bool) {
 	c, own := &e.choice, e.Census()
 	if own == nil {
 		return false
+	}
+	if !slices.Contains(c.censuses, own) { // it may choose keys that are not in use
+		c.sparedRounds = min(c.sparedRounds, stalledRounds-1)
 	}
 	if !slices.Equal(all, c.censuses) || uncountedBytes != c.uncountedBytes {
 		c.Choice = eviction.Choose(own, all, uncountedBytes)
@@ -40,25 +51,43 @@ func (e *Engine) EvictChosen(all []*eviction.Census, uncountedBytes int64) (work
 	if c.EndsAt(e.census.evictedBytes) {
 		return true // TakeCensus has work now
 	}
+	e.recent.Weigh(e.filledBytes())
+	if c.sparedRounds == stalledRounds {
+		if !e.recent.EndGeneration(u) {
+			return false
+		}
+		c.sparedRounds = 0
+	}
 	for isDone := false; !isDone; {
 		next := uint64(0)
 		if c.HasTable(c.at.table) {
-			next, isDone = e.evictInSegment(c.at)
+			next, isDone = e.evictInSegment(c.at, u)
 		}
-		if !c.at.moveTo(next) {
-			continue
-		}
-		if c.evicted == e.stats.Evicted { // the chosen keys are gone, or all in use
-			e.census.result = nil
-			e.recent.Age()
+		if c.at.moveTo(next) && !e.endRound() {
 			break
 		}
-		c.evicted = e.stats.Evicted
 	}
+	e.recent.WeighRest(e.filledBytes())
 	return true
 }
 
-func (e *Engine) evictInSegment(at tableCursor) (next uint64, looked bool) {
+// endRound reports whether another round is worth it.
+func (e *Engine) endRound() (goesOn bool) {
+	c := &e.choice
+	ended := c.round
+	c.round = round{}
+	if ended.hasSpared && !ended.hasEvicted {
+		c.sparedRounds++
+	} else {
+		c.sparedRounds = 0
+	}
+	if !ended.hasEvicted && c.sparedRounds < stalledRounds {
+		e.census.result = nil // the keys that it has counted may be gone
+	}
+	return ended.hasEvicted
+}
+
+func (e *Engine) evictInSegment(at tableCursor, u eviction.Urgency) (next uint64, looked bool) {
 	candidates, clock, hasAny := e.candidates(at.table)
 	if !hasAny {
 		return 0, false
@@ -73,9 +102,14 @@ func (e *Engine) evictInSegment(at tableCursor) (next uint64, looked bool) {
 			return false
 		}
 		k := e.classify(at.table, c)
-		if k == nil || !e.choice.Has(k, c.Key) || e.recent.Spares(hash) {
+		if k == nil || !e.choice.Has(k, c.Key) {
 			return false
 		}
+		if e.recent.Spares(hash, u) {
+			e.choice.round.hasSpared = true
+			return false
+		}
+		e.choice.round.hasEvicted = true
 		evictedBytes += bytesOf(c)
 		return true
 	}, e.evictedFrom(at.table/2, at.table%2 == 1))
@@ -102,7 +136,7 @@ func (e *Engine) DeleteCopy(key Key) {
 func (e *Engine) evictAlone(expiringOnly bool) (freedBytes int) {
 	before := e.UsedBytes()
 	e.TakeCensus(expiringOnly)
-	e.EvictChosen([]*eviction.Census{e.Census()}, 0)
+	e.EvictChosen([]*eviction.Census{e.Census()}, 0, eviction.CannotWait)
 	return before - e.UsedBytes()
 }
 

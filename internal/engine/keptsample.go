@@ -107,7 +107,7 @@ func LargestKept(samples []KeptSample) (name string, share float64) {
 			names.Add(new(eviction.Key), k.name, int64(k.bytes), false)
 		}
 	}
-	census := names.Finish()
+	census := names.Finish(0)
 	bytesByKind, allBytes := map[string]float64{}, 0.0
 	for _, k := range keys {
 		kind := k.kind

@@ -55,6 +55,7 @@ type Census struct {
 	groups     map[Group]*counted
 	constants  constants
 	bytes      int64
+	scale      int64 // see Finish
 	deadBytes  int64
 	deadTables uint64 // a bit for each
 }
@@ -135,8 +136,11 @@ func (s *Sample) AddDead(table int, bytes int64) {
 	s.next.deadTables |= 1 << table
 }
 
-// Finish returns the census.
-func (s *Sample) Finish() *Census {
+// Finish returns the census. keptBytes is what the long keys take, if the sample has only short ones.
+//
+// The work of a census, and of evicting from a segment, grows with all keys. So the steps of eviction are shares
+// of a scale that includes the kept keys, as far as those could press the class UpToAnHour.
+func (s *Sample) Finish(keptBytes int64) *Census {
 	c := s.next
 	c.constants = s.names.constants(len(s.keys))
 	for _, k := range s.keys {
@@ -154,5 +158,6 @@ func (s *Sample) Finish() *Census {
 		}
 		c.bytes += k.bytes
 	}
+	c.scale = min(c.bytes+keptBytes, c.bytes*16/sixteenthsOf[UpToAnHour])
 	return c
 }

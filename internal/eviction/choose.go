@@ -9,7 +9,7 @@ import (
 // sixteenthsOf has each class's share of the memory.
 var sixteenthsOf = [lives]int64{UpToAnHour: 1, UpToADay: 3, Longer: 12}
 
-// Shares of the memory that can be evicted, each one byte in so many.
+// Shares of the censuses' scale, each one byte in so many.
 const (
 	// littleShare stays with a large group's keys of level Little, so that a new caller can reach its limit.
 	littleShare = 12
@@ -42,12 +42,12 @@ type offer struct {
 // Choose returns the choice for a shard. all has the censuses of the shards that have one, with own, and
 // uncountedBytes is what the others could evict. Since those may hold a flood, nothing is chosen without them.
 func Choose(own *Census, all []*Census, uncountedBytes int64) Choice {
-	var total, dead int64
+	var total, scale, dead int64
 	for _, c := range all {
-		total, dead = total+c.bytes, dead+c.deadBytes
+		total, scale, dead = total+c.bytes, scale+c.scale, dead+c.deadBytes
 	}
 	switch {
-	case dead*ignoredShare > total:
+	case dead*ignoredShare > scale:
 		return Choice{tables: own.deadTables}
 	case uncountedBytes*ignoredShare > total:
 		return Choice{}
@@ -55,11 +55,11 @@ func Choose(own *Census, all []*Census, uncountedBytes int64) Choice {
 		return Choice{tables: ^uint64(0), ranks: ^uint8(0), isBlind: true}
 	}
 	life, classLead := furthestOverShare(all)
-	offers, limitLead := largest(offersOf(all, life), total)
+	offers, limitLead := largest(offersOf(all, life), scale)
 	choice := Choice{census: own, offers: offers}
 	var ownBytes, allBytes int64
 	for _, o := range choice.offers {
-		o.last = o.leastSpent(total)
+		o.last = o.leastSpent(scale)
 		allBytes += o.offeredBytes(o.byOrder)
 		if g := own.groups[o.Group]; g != nil {
 			ownBytes += o.offeredBytes(g.byOrder)
@@ -73,7 +73,7 @@ func Choose(own *Census, all []*Census, uncountedBytes int64) Choice {
 	}
 	// The others may grow by as much as the chosen groups lose, so the lead is gone when half of it is evicted.
 	// A third has the next census come before that.
-	mostBytes := max(min(classLead, limitLead)/3, total/stepShare)
+	mostBytes := max(min(classLead, limitLead)/3, scale/stepShare)
 	choice.mostBytes = int64(float64(mostBytes) * float64(ownBytes) / float64(allBytes))
 	return choice
 }
@@ -131,7 +131,7 @@ func offersOf(all []*Census, life Life) []*offer {
 // A small group has too few keys in a segment to be worth a rebuild. So the next groups go with it while they are
 // few or nearly as large, until they make up a third of the class. A group under half its size never does,
 // since that may be an unflooded limit which is next only because its name begins alike.
-func largest(offers []*offer, total int64) (chosen []*offer, lead int64) {
+func largest(offers []*offer, scale int64) (chosen []*offer, lead int64) {
 	below, classBytes := map[uint64]int64{}, int64(0)
 	for _, o := range offers {
 		classBytes += o.bytes
@@ -145,7 +145,7 @@ func largest(offers []*offer, total int64) (chosen []*offer, lead int64) {
 	})
 	bytes := offers[0].bytes
 	for n, o := range offers[1:] {
-		areFew := bytes < total/offeredShare
+		areFew := bytes < scale/offeredShare
 		isNearlyAsLarge, isFarSmaller := o.bytes >= offers[0].bytes*7/8, o.bytes < offers[0].bytes/2
 		if bytes > classBytes/3 || isFarSmaller || !(areFew || isNearlyAsLarge) {
 			return offers[:1+n], int64(1+n) * (offers[0].bytes - o.bytes)
@@ -156,15 +156,15 @@ func largest(offers []*offer, total int64) (chosen []*offer, lead int64) {
 }
 
 // leastSpent returns the last order that a group offers. It is in the lowest rank that has more than the room for new callers.
-func (o *offer) leastSpent(total int64) (last order) {
+func (o *offer) leastSpent(scale int64) (last order) {
 	rank := Half
 	switch {
-	case o.byRank[Little] > min(total/littleShare, o.bytes/4):
+	case o.byRank[Little] > min(scale/littleShare, o.bytes/4):
 		rank = Little
 	case o.byRank[Some] > o.bytes/4:
 		rank = Some
 	}
-	wanted := max(1, min(o.byRank[rank]/2, total/offeredShare))
+	wanted := max(1, min(o.byRank[rank]/2, scale/offeredShare))
 	for _, order := range slices.Sorted(maps.Keys(o.byOrder)) {
 		if order.rank() == rank && wanted > 0 {
 			last, wanted = order, wanted-o.byOrder[order]

@@ -51,7 +51,7 @@ func censusOf(crowds ...crowd) *Census {
 			s.Add(&c.Key, name, 100, false)
 		}
 	}
-	return s.Finish()
+	return s.Finish(0)
 }
 
 var (
@@ -168,7 +168,7 @@ func TestCensusLeavesLittleGarbage(t *testing.T) {
 		for i, name := range names {
 			s.Add(&Key{Level: Little, Spent: int64(i)}, name, 100, false)
 		}
-		s.Finish()
+		s.Finish(0)
 	}
 	census()
 	var before, after runtime.MemStats

@@ -11,6 +11,9 @@ import (
 
 // This file chooses what to evict, and from which shard.
 
+// waitShare bounds how far the server exceeds maxmemory while it waits for keys to fall out of use: one byte in so many.
+const waitShare = 32
+
 // A warmUp delays the first eviction of a server that is full when it starts or is promoted. Meanwhile its engines see
 // which callers keep calling. It lasts while the keys grow by as much as from isNearLimit to isOverLimit, so it does not
 // delay a server that fills up as a master.
@@ -37,19 +40,40 @@ func (s *Server) finishWarmUp(c *Config) bool {
 	if until == warmUpOver {
 		return true
 	}
-	if s.entryMemory() < until && !s.lacksRoom(c, -evictionSlackBytes/2) {
+	if s.entryMemory() < until && s.excessMemory(c) <= evictionSlackBytes/2 {
 		return false
 	}
 	s.maxmemory.warmUp.end()
 	return true
 }
 
+// excessMemory returns how many bytes must be evicted. It is negative while there is room.
+func (s *Server) excessMemory(c *Config) int64 {
+	excess := s.usedMemory() - c.MaxMemoryBytes
+	if keepsLongLimits(c) {
+		return min(excess, s.evictableMemory(c)-c.MaxMemoryBytes/shortShare)
+	}
+	return excess
+}
+
+// urgencyOf says whether the server can wait with an excess. It stays well within evictionSlackBytes.
+func urgencyOf(excessBytes int64, c *Config) eviction.Urgency {
+	if excessBytes > min(c.MaxMemoryBytes/waitShare, evictionSlackBytes/2) {
+		return eviction.CannotWait
+	}
+	return eviction.CanWait
+}
+
 // evict does a step towards removing keys from the loop's shard, and returns false if that shard has
 // nothing to do now. The caller must hold the shard.
 func (l *loop) evict(c *Config) bool {
 	s, e := l.server, l.shard.Engine()
-	if c.MaxMemoryPolicy == config.NoEviction || !s.isNearLimit(c) {
+	if c.MaxMemoryPolicy == config.NoEviction || !s.isBounded(c) {
 		return false
+	}
+	excess := s.excessMemory(c)
+	if excess <= -c.MaxMemoryBytes/packAhead {
+		return false // it is too early for a census, too
 	}
 	s.beginWarmUp()
 	last := l.published.Census()
@@ -62,7 +86,7 @@ func (l *loop) evict(c *Config) bool {
 		}
 	}
 	before := e.Stats()
-	if !s.isOverLimit(c) || !l.evictSome(c) {
+	if excess <= 0 || !l.evictSome(c, urgencyOf(excess, c)) {
 		return hasCounted
 	}
 	l.weighShard()
@@ -71,13 +95,11 @@ func (l *loop) evict(c *Config) bool {
 }
 
 // evictSome removes some tickets or other keys, and returns false if the shard is not to lose any now.
-func (l *loop) evictSome(c *Config) bool {
+func (l *loop) evictSome(c *Config, u eviction.Urgency) bool {
 	s, e := l.server, l.shard.Engine()
 	open, settled := s.ticketMemory()
 	evictable := s.evictableMemory(c)
 	switch {
-	case keepsLongLimits(c) && evictable <= c.MaxMemoryBytes/shortShare:
-		return false
 	case !keepsLongLimits(c) && engine.TicketsGoFirst(open, settled, evictable):
 		ownOpen, ownSettled := l.published.TicketBytes()
 		if !s.hasEqualShare(c, ownOpen+ownSettled, open+settled) {
@@ -85,7 +107,8 @@ func (l *loop) evictSome(c *Config) bool {
 		}
 		e.EvictTickets()
 	case evictionOrder(c) == engine.ByShares:
-		return s.finishWarmUp(c) && e.EvictChosen(s.appendCensuses(make([]*eviction.Census, 0, 16), c))
+		all, uncountedBytes := s.appendCensuses(make([]*eviction.Census, 0, 16), c)
+		return s.finishWarmUp(c) && e.EvictChosen(all, uncountedBytes, u)
 	case !s.hasEqualShare(c, l.evictableBytes(c), evictable):
 		return false
 	case evictsExpiringOnly(c):

@@ -69,6 +69,7 @@ func newEvictionModel(t *testing.T, policy string, seed uint64) *evictionModel {
 	bounded := m.server.config().Clone()
 	bounded.MaxMemoryBytes, bounded.MaxMemoryPolicy = m.server.usedMemory()+roomForModel, policy
 	m.server.settings.Store(bounded)
+	m.shard.Engine().KeepLongLimits(keepsLongLimits(bounded))
 	return m
 }
 

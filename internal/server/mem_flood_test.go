@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
@@ -379,7 +380,14 @@ func TestMonthlyBudgetsAtTheMonthsEnd(t *testing.T) {
 
 // TestFullStartSparesCallersWhoKeepCalling: a server that has loaded too much does not know yet who they are.
 func TestFullStartSparesCallersWhoKeepCalling(t *testing.T) {
+	for _, policy := range sharingPolicies {
+		t.Run(policy, func(t *testing.T) { testFullStart(t, policy) })
+	}
+}
+
+func testFullStart(t *testing.T, policy string) {
 	s := newStage(t)
+	s.shard.Engine().KeepLongLimits(policy == config.VolatileShort)
 	c, _ := s.join()
 	isAllowed := func(caller int) bool {
 		defer s.weighShard()
@@ -390,7 +398,7 @@ func TestFullStartSparesCallersWhoKeepCalling(t *testing.T) {
 		isAllowed(caller)
 	}
 	bounded := s.server.config().Clone()
-	bounded.MaxMemoryBytes, bounded.MaxMemoryPolicy = s.server.usedMemory()-s.server.entryMemory()/5, "volatile-ttl"
+	bounded.MaxMemoryBytes, bounded.MaxMemoryPolicy = s.server.usedMemory()-s.server.entryMemory()/5, policy
 	s.server.settings.Store(bounded)
 	for n := range 2000 {
 		for caller := 0; n%10 == 0 && caller < callers; caller++ {
