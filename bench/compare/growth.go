@@ -21,6 +21,7 @@ const (
 
 	growthPolicies = "tokens month 1000000000000/month\nlogin tries 5/15m log ban 1h\nstreams open 1000 concurrent lease 1h\n"
 	reserveInOrg   = "CL.RESERVE t# 86400000 {acme}member# tokens 1 acme tokens 5"
+	otherCall      = "CL.CHECK other tokens 1" // of the caller whose waits are measured
 )
 
 // A growthCase is something that a server can have much of, and the commands whose cost could grow with it.
@@ -135,6 +136,13 @@ func (s *server) costOfCall(ctx context.Context, call string, length time.Durati
 
 // repeat makes a call in pipelines, for as long as next gives them a length, and returns the number of calls.
 func (s *server) repeat(ctx context.Context, call string, next func(calls int) int) (calls int, err error) {
+	return s.repeatExcusing(ctx, call, next, func(error) bool { return false })
+}
+
+// repeatExcusing is repeat, but goes on after an error reply that is excused.
+func (s *server) repeatExcusing(
+	ctx context.Context, call string, next func(calls int) int, isExcused func(reply error) bool,
+) (calls int, err error) {
 	c, err := respclient.Dial(ctx, testenv.Address(s.port))
 	if err != nil {
 		return 0, err
@@ -154,8 +162,12 @@ func (s *server) repeat(ctx context.Context, call string, next func(calls int) i
 			return 0, err
 		}
 		for range n * len(commands) {
-			if reply, err := respclient.Read(c.In); cmp.Or(err, reply.Err()) != nil {
-				return 0, fmt.Errorf("%s: %w", call, cmp.Or(err, reply.Err()))
+			reply, err := respclient.Read(c.In)
+			if refusal := reply.Err(); err == nil && refusal != nil && !isExcused(refusal) {
+				err = refusal
+			}
+			if err != nil {
+				return 0, fmt.Errorf("%s: %w", call, err)
 			}
 		}
 	}
@@ -191,7 +203,7 @@ func (s *server) longestWaitDuring(ctx context.Context, work func() error) (figu
 	var began, replied time.Time
 	var cpuErr error
 	done := make(chan error, 1)
-	_, err := s.repeat(ctx, "CL.CHECK other tokens 1", func(calls int) int {
+	_, err := s.repeat(ctx, otherCall, func(calls int) int {
 		now, err := cpuClock(s.command.Process.Pid)
 		if calls == 0 {
 			began, before = time.Now(), now

@@ -120,7 +120,7 @@ func TestModesMiniature(t *testing.T) {
 		{"policies", 2 + 5 + 2 + 6 + 2 + 5},
 		{"algorithms -memory-calls 1000", 2 * (2 + 7)},
 		{"growth -seconds 0.001", 5*4 + 6*7 + (7+8+3+1)*5 + 2 + 4},
-		{"flood", 7 * (2 + 1)},
+		{"flood", len(floodCases) * (2 + 1)},
 		{"startup", 2 + 2 + 2 + 2},
 		{"relay -seconds 0.02 -idle 500 -depths 1 -references ,", 2 + 1 + 2 + 2 + 2 + 1 + 2 + 1 + 2 + 1},
 		{"library -seconds 0.05", 2 + 2 + 2 + 1},

@@ -35,7 +35,7 @@ var modes = []mode{
 	{"policies", (*bench).policies, defineBaseline, 7, 2_000_000, 50, 0},
 	{"algorithms", (*bench).algorithms, defineAlgorithms, 5, 64_000, 50, 0},
 	{"growth", (*bench).costsAsItGrows, defineGrowth, 5, 1_000_000, 1, 100 * time.Millisecond},
-	{"flood", (*bench).flood, defineBaseline, 11, 1_000_000, 1, 0},
+	{"flood", (*bench).flood, defineFlood, 11, 1_000_000, 1, 0},
 	{"startup", (*bench).startup, nil, 3, 2_000_000, 50, 0},
 	{"crash", (*bench).crash, defineBaseline, 3, 2_000_000, 4, 0},
 	{"relay", (*bench).relay, defineRelay, 21, 100_000, 50, 500 * time.Millisecond},
