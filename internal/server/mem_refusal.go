@@ -12,7 +12,8 @@ const (
 	errNoRoomToDecide = "ERR " + errOOM
 )
 
-// fullError returns the reply for a command. A charge keeps Redis's, after which the libraries send it again.
+// fullError returns the reply for a command: ERR for those with which the libraries decide a call, and Redis's
+// for all others. After ERR, libraries that are in use would drop a charge, and not send it again.
 func fullError(cmd *operation) error {
 	switch cmd.Name {
 	case "cl.pthrottle", "cl.mthrottle", "cl.ptake", "cl.pschedule", "cl.acquire", "cl.check", "cl.mcheck", "cl.reserve":
