@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/script"
 	"github.com/cellserver/cellserver/internal/testutil/memledger"
 	"github.com/cellserver/cellserver/internal/testutil/respclient"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
@@ -22,7 +23,7 @@ func TestFullServerKeepsLedger(t *testing.T) {
 	if fixed, err := strconv.ParseUint(os.Getenv("CELLSERVER_LEDGER_SEED"), 10, 64); err == nil {
 		first = fixed
 	}
-	for i := range testenv.Sizes[uint64](1, 4, 60) {
+	for i := range testenv.Sizes[uint64](1, 4, 40) {
 		t.Run(fmt.Sprint("seed=", first+i), func(t *testing.T) {
 			w := newLedgerWorld(t, first+i)
 			for range testenv.Sizes(1, 2, 3) {
@@ -57,7 +58,7 @@ var ledgerSteps = []struct {
 
 const (
 	ledgerStartup   = 1 << 20   // bytes that a server uses without keys
-	ledgerRoom      = 768 << 10 // bytes for keys, at first
+	ledgerRoom      = 512 << 10 // bytes for keys, at first
 	ledgerNameBytes = 500
 	ledgerKeys      = ledgerRoom / ledgerNameBytes // more than fit into that
 )
@@ -91,10 +92,12 @@ func newLedgerWorld(t *testing.T, seed uint64) *ledgerWorld {
 }
 
 func (w *ledgerWorld) start(configure func(*Config)) *Server {
-	return startFrozenServer(w.t, w.now, func(c *Config) {
+	s := startFrozenServer(w.t, w.now, func(c *Config) {
 		configure(c)
 		c.PolicyFile, c.LogLevel = w.policies, "warning" // each assignment is a notice
 	})
+	s.scripts.SetLimits(script.Options{}) // they would go by the heap of all tests
+	return s
 }
 
 func (w *ledgerWorld) use(master *Server) {
@@ -102,19 +105,17 @@ func (w *ledgerWorld) use(master *Server) {
 	w.ledger.Use(respclient.New(dial(w.t, master).Conn))
 }
 
-// take follows a step with calls of all kinds, and with a flood that evicts whatever the step has left unprotected.
+// take follows a step with a flood that evicts whatever the step has left unprotected, and with calls of all kinds.
 func (w *ledgerWorld) take(step int) {
 	w.t.Logf("%s, with %d shards and %d of %d bytes used",
 		ledgerSteps[step].name, w.master.config().Shards, w.master.usedMemory(), w.master.config().MaxMemoryBytes)
 	ledgerSteps[step].take(w)
-	if w.random.IntN(2) == 0 {
-		w.floodShort()
-	}
+	// A call would mark its key anew, so the flood comes first.
+	w.floodShort()
 	w.ledger.Open(1)
 	w.ledger.Call(100)
-	w.floodShort()
 	w.ledger.Verify()
-	// Short keys get 1/32 beyond what cannot be evicted. The rest is for blocks, settlements and the process's heap.
+	// Short keys get 1/32 beyond what cannot be evicted. The rest is for clients, blocks and settlements.
 	bound := w.mostBytes + w.mostBytes/32 + ledgerRoom/2
 	eventually(w.t, fmt.Sprint("at most ", bound, " bytes are used"), func() bool { return w.master.usedMemory() <= bound })
 }

@@ -217,8 +217,8 @@ func (v *verdict) ban(e *engine.Engine, p *part, l *chosen) {
 	if l.Ban == 0 || p.quantity == 0 {
 		return
 	}
-	l.startsBan = true
 	for _, length := range [...]time.Duration{l.Ban, min(l.Ban, engine.ShortLife)} {
+		l.newBanMillis = length.Milliseconds()
 		end := e.Now() + int64(length)
 		if end <= p.banEnd {
 			return
@@ -228,7 +228,7 @@ func (v *verdict) ban(e *engine.Engine, p *part, l *chosen) {
 			return
 		}
 	}
-	l.startsBan = p.banEnd != 0
+	l.newBanMillis = 0
 }
 
 func levelOfBan(length time.Duration) eviction.Level {

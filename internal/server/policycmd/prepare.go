@@ -80,9 +80,9 @@ type part struct {
 // chosen is a limit that applies to a call.
 type chosen struct {
 	*policy.Limit
-	part      int
-	assigned  bool // it applies because of the identity's assignments
-	startsBan bool // its refusal of this call does
+	part         int
+	assigned     bool  // it applies because of the identity's assignments
+	newBanMillis int64 // of the ban that its refusal of this call starts, or 0
 }
 
 // Prepare parses the words of CL.CHECK or CL.CHARGE, which must stay valid until the reply. It needs
@@ -191,7 +191,7 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 		c.limits, c.requests = slices.Grow(c.limits, n)[:first+n], slices.Grow(c.requests, n)[:first+n]
 		for j, l := range limits {
 			added, r := &c.limits[first+j], &c.requests[first+j]
-			added.Limit, added.part, added.assigned, added.startsBan = l, i, planAssigned || l.IsAssigned, false
+			added.Limit, added.part, added.assigned, added.newBanMillis = l, i, planAssigned || l.IsAssigned, 0
 			s.setKey(&r.Key, c, l.KeySuffix)
 			if r.Limit, r.Quantity = l.Arguments, p.quantity; mayVary {
 				r.Limit.LowestCount = lowestCount(l, as, len(p.plan) > 0 && !planAssigned)

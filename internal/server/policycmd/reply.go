@@ -39,8 +39,8 @@ func appendLimit(b []byte, l *chosen, d *gcra.Decision, marksBlock bool) []byte 
 	if marksBlock {
 		return resp.AppendIntegers(b, flag(l.assigned), -1)
 	}
-	if l.startsBan {
-		return resp.AppendIntegers(b, flag(l.assigned), l.Ban.Milliseconds())
+	if l.newBanMillis > 0 {
+		return resp.AppendIntegers(b, flag(l.assigned), l.newBanMillis)
 	}
 	return append(b, ':', '0'+byte(flag(l.assigned)), '\r', '\n', ':', '0', '\r', '\n')
 }

@@ -46,7 +46,7 @@ const (
 	alwaysFits                    // it never gets OOM
 	lastDecides                   // the last reply acknowledges the call, and not the first
 	needsAnHour                   // a key that begins in the month's last hour cannot be told from a short one
-	bans                          // the call counts if its reply reports a new ban
+	bans                          // the call counts if its reply reports a long ban
 	reserves                      // the call opens a ticket
 )
 
@@ -193,6 +193,12 @@ func assigned(usage respclient.Reply) int {
 
 func blocked(usage respclient.Reply) int { return cost * number(field(usage, "blocked")) }
 
+const hourMillis = 3_600_000
+
+// banned ignores a ban that a full server has cut to an hour, since that one may be evicted.
 func banned(usage respclient.Reply) int {
-	return cost * min(1, number(field(policyIn(usage), "ban_ends_in_ms")))
+	if number(field(policyIn(usage), "ban_ends_in_ms")) > hourMillis {
+		return cost
+	}
+	return 0
 }

@@ -225,8 +225,8 @@ func (l *Ledger) book(r request, replies []respclient.Reply) {
 		fail("a wrong decision")
 	case isOver:
 		l.Limited++
-	case k.has(bans) && number(decisive.Elements[3].Elements[0].Elements[11]) == 0:
-		l.Refused++ // there was no room for the ban
+	case k.has(bans) && number(decisive.Elements[3].Elements[0].Elements[11]) <= hourMillis:
+		l.Refused++ // there was no room for a long ban
 	case k.has(once) && (decisive.IsNull() || decisive.Text == "0"):
 		// The key was evicted while it was still short.
 	default:
