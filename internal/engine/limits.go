@@ -56,10 +56,8 @@ func (e *Engine) ThrottleAll(requests []Request) ([]gcra.Decision, error) {
 	if err != nil {
 		return nil, err
 	}
-	for i := 0; e.trial != nil && i < len(requests); i++ {
-		if decisions[i].Write == gcra.Store && !e.FindsRoom(&requests[i]) {
-			return nil, ErrNoRoom // which the trial would find too, but only after it has written the keys before
-		}
+	if e.trial != nil && !e.findRoom(requests, decisions) {
+		return nil, ErrNoRoom
 	}
 	// An insertion may move other entries, or take the place of a dead one. So keys that have an entry come first.
 	missing, allowed, limited := false, e.stats.Allowed, e.stats.Limited

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/rule/limitstate"
@@ -81,10 +82,28 @@ func (e *Engine) isKept(key *Key) bool {
 	return live && (!e.keepsLong || entry.Use() == 0)
 }
 
-// FindsRoom reports whether a request may write its key, as far as that can be told before any is written.
-// If not, the trial fails.
+// Check is Throttle for a caller who may charge afterwards: even a quantity of 0 passes only if its key has room.
+// Otherwise such a caller would never be counted, and never be refused.
+func (e *Engine) Check(key *Key, limit *gcra.Limit, quantity int64, decision *gcra.Decision) error {
+	err := e.Throttle(key, limit, quantity, decision)
+	if passedFree := quantity == 0 && err == nil && !decision.Limited; passedFree && !e.FindsRoom(&Request{Key: *key, Limit: *limit}) {
+		return ErrNoRoom
+	}
+	return err
+}
+
+// findRoom reports whether a call of several limits is refused anyway, or has room for all that it charges or checks.
+func (e *Engine) findRoom(requests []Request, decisions []gcra.Decision) bool {
+	if slices.ContainsFunc(decisions, func(d gcra.Decision) bool { return d.Limited }) {
+		return true
+	}
+	return !slices.ContainsFunc(requests, func(r Request) bool { return !e.FindsRoom(&r) })
+}
+
+// FindsRoom reports whether a request that has passed may write its key, now or in a later charge, as far as that can be
+// told before any key is written. If not, the trial fails. A refund adds no key.
 func (e *Engine) FindsRoom(r *Request) bool {
-	if e.trial == nil || e.alwaysHasRoom(&r.Limit) || e.isKept(&r.Key) {
+	if e.trial == nil || r.Quantity < 0 || e.alwaysHasRoom(&r.Limit) || e.isKept(&r.Key) {
 		return true
 	}
 	return !e.trial.refuses(ForNewKeys, keyspace.EntryBytes(len(r.Key.Bytes)))

@@ -32,7 +32,7 @@ var ownHandlers = map[string]handler{
 	"cl.probe":     {decide: (*engine.Engine).Probe},
 	"cl.take":      {keyed: take},
 	"cl.debit":     {decide: (*engine.Engine).Debit},
-	"cl.pthrottle": {decide: (*engine.Engine).Throttle, unit: gcra.Milliseconds},
+	"cl.pthrottle": {decide: (*engine.Engine).Check, unit: gcra.Milliseconds},
 	"cl.pprobe":    {decide: (*engine.Engine).Probe, unit: gcra.Milliseconds},
 	"cl.ptake":     {keyed: take, unit: gcra.Milliseconds},
 	"cl.pdebit":    {decide: (*engine.Engine).Debit, unit: gcra.Milliseconds},

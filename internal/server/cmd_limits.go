@@ -93,6 +93,10 @@ func decideInTurn(s *Server, c *call) ([]gcra.Decision, error) {
 		}
 		refused = refused || decisions[i].Limited
 	}
+	lacksRoom := func(r engine.Request) bool { return !s.shards.EngineOf(r.Key).FindsRoom(&r) }
+	if c.command.Has(command.Write) && !refused && slices.ContainsFunc(requests, lacksRoom) {
+		return nil, engine.ErrNoRoom
+	}
 	for i := range requests {
 		r := &requests[i]
 		e := s.shards.EngineOf(r.Key)

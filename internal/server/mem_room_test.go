@@ -96,6 +96,11 @@ func TestEveryWriterOfLongKeysIsRefusedAtTheCap(t *testing.T) {
 		CL.MTHROTTLE a 9 10 60 1 b 9 10 60 1 c 9 10 60 1 d 9 10 60 1 {a}old WINDOW 100 MONTH 1 new WINDOW 100 MONTH 1
 		CL.ACQUIRE new 1 86400000 id
 		CL.CHECK new tokens 1
+		CL.CHECK new tokens 0
+		CL.MCHECK new 5/month 0
+		CL.PTHROTTLE new WINDOW 100 MONTH 0
+		CL.MTHROTTLE {a}old WINDOW 100 MONTH 1 {a}new WINDOW 100 MONTH 0
+		CL.MTHROTTLE a 9 10 60 1 b 9 10 60 1 c 9 10 60 1 d 9 10 60 1 new WINDOW 100 MONTH 0
 		CL.CHECK new api 1 trial 1 tokens 1
 		CL.CHARGE new tokens 1
 		CL.MCHECK acme tokens 1 b api 1 new tokens 1
@@ -150,6 +155,11 @@ func TestKnownCallersAndShortLimitsAreDecidedAtTheCap(t *testing.T) {
 		CL.THROTTLE log LOG 100 86400 80 => [1 100 79 *
 		CL.THROTTLE new WINDOW 2 MONTH 3 => [1 2 2 *
 		CL.THROTTLE new WINDOW 2 MONTH 0 => [0 2 2 *
+		CL.PPROBE new WINDOW 2 MONTH => [0 2 1 *
+		CL.PTHROTTLE new WINDOW 2 MONTH -1 => [0 2 2 *
+		CL.PTHROTTLE month WINDOW 2 MONTH 0 => [0 2 0 *
+		CL.MTHROTTLE month WINDOW 2 MONTH 1 {month}new WINDOW 2 MONTH 0 => [1 *
+		CL.CHECK acme tokens 0 => [0 *
 		CL.CHECK new tokens 10001 => [1 *
 		CL.THROTTLE sliding SLIDING 100000 86400 50000 => [0 100000 49999 *
 		INCRBY daily 1000000000000 => 1000000000001

@@ -22,13 +22,11 @@ func (s *Service) MayNeedRoom(c *Check) bool {
 }
 
 // findRoom reports whether the counters of a call that has passed have room, before any is written or
-// counted. A reservation needs that even for an estimate of 0, since its settlement is never refused.
+// counted. A quantity of 0 needs that too, since it asks whether the caller can be charged afterwards.
 func findRoom(checks []*Check) bool {
 	for _, c := range checks {
-		reserves := c.whole != nil && c.whole.verb == Reserve
 		for i := range c.limits {
-			l, writes := &c.limits[i], reserves || c.decisions[i].Write == gcra.Store
-			if writes && !l.Shadow && !l.Concurrent && !c.engine.FindsRoom(&c.requests[i]) {
+			if l := &c.limits[i]; !l.Shadow && !l.Concurrent && !c.engine.FindsRoom(&c.requests[i]) {
 				return false
 			}
 		}
