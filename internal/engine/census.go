@@ -39,7 +39,7 @@ type census struct {
 
 	// The shard when the result was complete.
 	takenAt        int64 // Unix ns
-	bytes, keys    int   // bytes that can be evicted, or half of all if long keys are kept and take more
+	bytes, keys    int   // bytes that can be evicted, or all if long keys are kept
 	usedBytes      int
 	changes, swaps uint64
 	evictedBytes   int // since then
@@ -131,7 +131,7 @@ func (e *Engine) TakeCensus(expiringOnly bool) (worked bool) {
 		}
 		c.sample.Begin()
 		e.recent.Fit(e.allKeys())
-		c.stride = max(leastStride, max(e.evictableBytes(), e.UsedBytes()/8)/censusKeys)
+		c.stride = e.sampleStride()
 	}
 	for left := censusStepKeys; left > 0; left-- {
 		next, read := e.sampleSegment(c.at)
@@ -142,6 +142,16 @@ func (e *Engine) TakeCensus(expiringOnly bool) (worked bool) {
 		}
 	}
 	return true
+}
+
+// sampleStride bounds the work of a census that has to read past keys which are never evicted.
+func (e *Engine) sampleStride() int {
+	leastBytes := e.UsedBytes() / 8
+	if e.keepsLong {
+		// Short keys with 1/32 of the memory then have as many samples as a class that is down to its sixteenth.
+		leastBytes = e.UsedBytes() / 2
+	}
+	return max(leastStride, max(e.evictableBytes(), leastBytes)/censusKeys)
 }
 
 func (e *Engine) sampleSegment(at tableCursor) (next uint64, read int) {
@@ -167,7 +177,7 @@ func (e *Engine) finishCensus() {
 	c.bytes, c.usedBytes = e.evictableBytes(), e.UsedBytes()
 	keptBytes := 0
 	if e.keepsLong { // a census visits all segments, however few short keys they have
-		keptBytes, c.bytes = c.usedBytes-c.bytes, max(c.bytes, c.usedBytes/2)
+		keptBytes, c.bytes = c.usedBytes-c.bytes, c.usedBytes
 	}
 	c.result = c.sample.Finish(int64(keptBytes))
 	c.takenAt, c.changes, c.evictedBytes, c.keys = e.now, e.stats.Changes, 0, e.allKeys()
