@@ -53,7 +53,7 @@ func TestCallerWhoKeepsCallingOutlastsAnyBurst(t *testing.T) {
 		for _, calls := range []int{1, 5, 6} {
 			f, allowed := newFloodBesideBudgets(t, keepsLong, 90), 0
 			f.evictTo(floodRoomBytes, eviction.CanWait)
-			for range 150 {
+			for round := range 150 {
 				for n := range callers * 5 {
 					if f.allows(f.key(0, fmt.Sprint("login:", n/5)), hourLimit) {
 						allowed++
@@ -61,11 +61,10 @@ func TestCallerWhoKeepsCallingOutlastsAnyBurst(t *testing.T) {
 				}
 				for left := f.filledBytes()/256 - 100; left > 0; {
 					left -= f.logIn("login", calls)
-					burstBytes := 0
-					if random.IntN(500) == 0 {
-						burstBytes = random.IntN(floodRoomBytes / 10)
+					f.evictTo(floodRoomBytes, eviction.CanWait)
+					if round >= 50 && random.IntN(300) == 0 {
+						f.evictTo(f.UsedBytes()-random.IntN(floodRoomBytes/8), eviction.CanWait)
 					}
-					f.evictTo(floodRoomBytes-burstBytes, eviction.CanWait)
 				}
 			}
 			if evicted := f.Stats().Evicted; allowed != callers*5 || evicted < floodRoomKeys/4 {
@@ -95,6 +94,19 @@ func TestEvictionWaitsForKeysInUse(t *testing.T) {
 		if f.evictTo(0, u); f.Stats().Evicted < inUse/2 {
 			t.Errorf("urgency %d: %d of %d keys were evicted", u, f.Stats().Evicted, inUse)
 		}
+	}
+}
+
+// TestGenerationsEndInASteadyFlood: the keys do not grow, since eviction keeps up. Yet it must not come to wait.
+func TestGenerationsEndInASteadyFlood(t *testing.T) {
+	f, mostBytes := newFloodBesideBudgets(t, true, 90), 0
+	for range floodRoomKeys {
+		f.logIn("login", 1)
+		f.evictTo(floodRoomBytes, eviction.CanWait)
+		mostBytes = max(mostBytes, f.UsedBytes())
+	}
+	if mostBytes > floodRoomBytes {
+		t.Errorf("%d bytes were in use, want at most %d", mostBytes, floodRoomBytes)
 	}
 }
 

@@ -181,3 +181,20 @@ func TestCensusLeavesLittleGarbage(t *testing.T) {
 		t.Errorf("a census of %d keys allocates %d bytes", keys, bytes)
 	}
 }
+
+// TestRecentForgetsNothingAsItGrows: a flood can multiply a shard's keys while the server is full.
+func TestRecentForgetsNothingAsItGrows(t *testing.T) {
+	var r Recent
+	r.Fit(1000)
+	hashOf := func(n int) uint64 { return xxhash.Sum64String(strconv.Itoa(n)) }
+	for n := range 100 {
+		r.Note(hashOf(n))
+	}
+	before := r.Bytes()
+	r.Fit(100_000)
+	for n := range 100 {
+		if !r.IsYoung(hashOf(n)) || r.Bytes() <= before {
+			t.Fatalf("key %d is young: %t; %d bytes have become %d", n, r.IsYoung(hashOf(n)), before, r.Bytes())
+		}
+	}
+}
