@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/config"
-	"github.com/cellserver/cellserver/internal/server/process"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
@@ -19,8 +18,7 @@ var sharingPolicies = []string{config.VolatileShort, "volatile-ttl"}
 // startBesideBudgets starts a server with so many bytes for keys, and fills it with budgets up to a share of maxmemory.
 func startBesideBudgets(t *testing.T, policy string, shards int, room, percent int64) (r *floodRun, budgets int) {
 	const policies = "login tries 5/15m log\nsearch hour 100/1h sliding\ntokens month 1000000/month\n"
-	process.StartupBytes = func() uint64 { return 100 << 10 } // and not the heap of all tests, so none may run in parallel
-	defer func() { process.StartupBytes = process.AllocatedBytes }()
+	fixStartupBytes(t)
 	r = startFloodRun(t, policyFileWith(t, policies, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, policy }))
 	r.setRoom(room)
 	most := r.s.config().MaxMemoryBytes
