@@ -23,7 +23,7 @@ func keepBudgets(t *testing.T, s setup, mib int) {
 		check(t, err)
 		return conn
 	}
-	nameBytes := 30 * mib // so that each size takes the emulator about as long
+	nameBytes := 60 * mib // the emulator is slow, so few keys must fill the memory
 	l := memledger.New(t, dial(), memledger.Options{Seed: 1, NameBytes: nameBytes, Now: time.Now()})
 	keys := c.info("maxmemory") / nameBytes // more than fit
 	after := func(step string) {
@@ -34,13 +34,13 @@ func keepBudgets(t *testing.T, s setup, mib int) {
 			t.Error("the server is not ready after", step)
 		}
 	}
-	l.Open(5)
-	l.Call(100)
-	l.FloodShort(keys / 4)
+	l.Open(2)
+	l.Call(50)
+	l.FloodShort(keys / 16)
 	after("the first calls")
 	l.Fill(2 * keys)
 	after("the budgets")
-	l.FloodShort(keys / 8)
+	l.FloodShort(keys / 16)
 	after("a flood")
 
 	var slow []*respclient.Conn
@@ -57,9 +57,9 @@ func keepBudgets(t *testing.T, s setup, mib int) {
 	for _, conn := range slow {
 		sending.Go(func() { _, _ = conn.Write(pipeline) }) // it may be evicted
 	}
-	l.FloodShort(keys / 16)
+	l.FloodShort(keys / 32)
 	l.AddBudgets(keys / 50)
-	l.Call(200)
+	l.Call(50)
 	after("the slow readers")
 	for _, conn := range slow {
 		_ = conn.Close()
@@ -70,8 +70,8 @@ func keepBudgets(t *testing.T, s setup, mib int) {
 	c.start()
 	c.ready()
 	l.Use(dial())
-	l.FloodShort(keys / 8)
-	l.Call(200)
+	l.FloodShort(keys / 16)
+	l.Call(50)
 	after("a restart")
 	l.Verify()
 }

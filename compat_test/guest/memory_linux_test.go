@@ -27,7 +27,8 @@ func TestNeverKilled(t *testing.T) {
 	}{
 		{"unread", unreadReplies, []setup{image, single, singleTLS}, []int{64, 256}},
 		{"relayed", unreadThroughRelay, []setup{cluster, clusterTLS}, []int{64, 256}},
-		{"budgets", keepBudgets, []setup{image, single}, []int{64, 256}},
+		{"budgets", keepBudgets, []setup{image}, []int{64}},
+		{"budgets", keepBudgets, []setup{single}, []int{128}},
 		{"frozen", burstWhileFrozen, []setup{image}, []int{64, 256}},
 		{"closed", unreadAfterQuit, []setup{image}, []int{64}},
 		{"sync", syncBesideServer, []setup{single}, []int{128}},

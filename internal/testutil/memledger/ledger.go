@@ -98,7 +98,15 @@ func (l *Ledger) FloodLong(mostCallers int) {
 // Fill is FloodLong with the most common monthly budgets.
 func (l *Ledger) Fill(mostCallers int) {
 	l.t.Helper()
-	l.fill(mostCallers, 0, 1)
+	l.fill(mostCallers, l.budgets()...)
+}
+
+// budgets returns the kinds of Fill. A policy stores only a hash of a long name, which would fill nothing.
+func (l *Ledger) budgets() []int {
+	if l.options.NameBytes > 256 {
+		return []int{0}
+	}
+	return []int{0, 1}
 }
 
 func (l *Ledger) fill(mostCallers int, kindsOfFlood ...int) {
@@ -115,7 +123,7 @@ func (l *Ledger) fill(mostCallers int, kindsOfFlood ...int) {
 // AddBudgets makes up at least so many callers with monthly budgets, whether they fit or not.
 func (l *Ledger) AddBudgets(callers int) {
 	for sent := 0; sent < callers; sent += l.batchSize() {
-		l.mustCall(l.addBatch([]int{0, 1}))
+		l.mustCall(l.addBatch(l.budgets()))
 	}
 }
 
