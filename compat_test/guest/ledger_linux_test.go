@@ -34,6 +34,7 @@ func keepBudgets(t *testing.T, s setup, mib int) {
 			t.Error("the server is not ready after", step)
 		}
 	}
+	c.do("CL.CHECK", "acme", "api", "1") // so that the slow readers are a known caller
 	l.Open(2)
 	l.Call(50)
 	l.FloodShort(keys / 16)
@@ -53,7 +54,7 @@ func keepBudgets(t *testing.T, s setup, mib int) {
 			_, _ = conn.Write(respclient.Append(nil, "KEYS", "*"))
 		}
 	}
-	pipeline := bytes.Repeat(respclient.Append(nil, "CL.USAGE", "acme", "api"), 1000)
+	pipeline := bytes.Repeat(checkCall, 4000)
 	for _, conn := range slow {
 		sending.Go(func() { _, _ = conn.Write(pipeline) }) // it may be evicted
 	}
