@@ -46,7 +46,8 @@ func keepBudgets(t *testing.T, s setup, mib int) {
 
 	var slow []*respclient.Conn
 	var sending sync.WaitGroup
-	for i := range burstClients {
+	// The manual asks for 32 KB of free memory for each of them, and a quarter of the limit is free at most.
+	for i := range 4 * mib {
 		conn, err := c.dial(6379)
 		check(t, err)
 		slow = append(slow, conn)
