@@ -242,6 +242,27 @@ func numberAfter(t *testing.T, prefix, text string) int {
 	return n
 }
 
+// fillWithBudgets adds keys of a daily limit until the server refuses one.
+func (c *container) fillWithBudgets() {
+	c.t.Helper()
+	conn, err := c.dialUnix()
+	check(c.t, err)
+	defer conn.Close()
+	for c.info("oom_calls") == 0 {
+		const calls = 200
+		var commands []byte
+		prefix := fmt.Sprintf("%0900d:", time.Now().UnixNano())
+		for i := range calls {
+			commands = respclient.Append(commands, "CL.THROTTLE", prefix+strconv.Itoa(i), "0", "1", "86400")
+		}
+		_, err := conn.Write(commands)
+		for i := 0; i < calls && err == nil; i++ {
+			_, err = respclient.Read(conn.In) // unlike Skip, it takes an error reply
+		}
+		check(c.t, err)
+	}
+}
+
 // fill adds keys of an hourly limit until the server evicts some. Long names get there sooner.
 func (c *container) fill() {
 	c.t.Helper()

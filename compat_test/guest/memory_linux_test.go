@@ -26,6 +26,7 @@ func TestNeverKilled(t *testing.T) {
 		limits []int
 	}{
 		{"unread", unreadReplies, []setup{image, single, singleTLS}, []int{64, 256}},
+		{"capped", unreadAtTheCap, []setup{image}, []int{64}},
 		{"relayed", unreadThroughRelay, []setup{cluster, clusterTLS}, []int{64, 256}},
 		{"budgets", keepBudgets, []setup{image}, []int{64}},
 		{"budgets", keepBudgets, []setup{single}, []int{128}},
@@ -59,6 +60,15 @@ const burstClients = 1000
 
 func unreadReplies(t *testing.T, s setup, mib int) {
 	c := startContainer(t, s, 0, mib).ready()
+	c.fill()
+	sendWithoutReading(t, c, c, 6379)
+}
+
+// unreadAtTheCap is unreadReplies on a server whose keys cannot make room for the clients.
+func unreadAtTheCap(t *testing.T, s setup, mib int) {
+	c := startContainer(t, s, 0, mib).ready()
+	c.do("CL.CHECK", "acme", "api", "1")
+	c.fillWithBudgets()
 	c.fill()
 	sendWithoutReading(t, c, c, 6379)
 }

@@ -134,7 +134,9 @@ func TestFullNodesOfCluster(t *testing.T) {
 	if err := source.Do(t.Context(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", id(nodes[0])).Err(); err != nil {
 		t.Fatal(err)
 	}
-	jobs := func() string { return fmt.Sprint(source.Do(t.Context(), "CLUSTER", "MIGRATION", "STATUS", "ALL").Val()) }
+	jobs := func() string {
+		return fmt.Sprint(source.Do(t.Context(), "CLUSTER", "MIGRATION", "STATUS", "ALL").Val())
+	}
 	harness.WaitFor(t, "the job reports OOM", func() bool { return strings.Contains(jobs(), "OOM") })
 	moving.Call(500)
 	moving.Verify()

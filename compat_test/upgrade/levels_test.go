@@ -26,7 +26,8 @@ func TestEvictionLevels(t *testing.T) {
 		for appendOnly, unused := range map[string]string{"no": "appendonlydir", "yes": "dump.rdb"} {
 			dir, want := fixture(t, release, "levels")
 			check(t, os.RemoveAll(filepath.Join(dir, unused)))
-			c := start(t, dir, testenv.FreePort(t), "--appendonly", appendOnly, "--strict-load", "yes", "--shards", "3")
+			c := start(t, dir, testenv.FreePort(t), "--appendonly", appendOnly, "--strict-load", "yes", "--shards", "3",
+				"--maxmemory-policy", "volatile-ttl") // the default has no use for the levels of long limits
 			compare(t, c.keys(0), want)
 			c.do("SAVE")
 			levels := levelsInSnapshot(t, filepath.Join(dir, "dump.rdb"))

@@ -82,7 +82,9 @@ func TestClientsGetWhatKeptKeysLeave(t *testing.T) {
 		{"volatile-ttl", "0", 1 * mib, 16 * mib, 8 * mib},
 	} {
 		s := newServer(t, nil)
-		s.bounds.Store(new(process.BoundsWithin(64 * mib)))
+		bounds := process.BoundsWithin(64 * mib)
+		bounds.Limit = s.bounds.Load().Limit // or the server would take that for a change
+		s.bounds.Store(&bounds)
 		serveLoaded(t, s)
 		c := dial(t, s)
 		leaveRoom(t, s, c)
