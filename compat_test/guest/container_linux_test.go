@@ -255,11 +255,7 @@ func (c *container) fillWithBudgets() {
 		for i := range calls {
 			commands = respclient.Append(commands, "CL.THROTTLE", prefix+strconv.Itoa(i), "0", "1", "86400")
 		}
-		_, err := conn.Write(commands)
-		for i := 0; i < calls && err == nil; i++ {
-			_, err = respclient.Read(conn.In) // unlike Skip, it takes an error reply
-		}
-		check(c.t, err)
+		check(c.t, exchange(conn, commands, calls))
 	}
 }
 

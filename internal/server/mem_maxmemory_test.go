@@ -210,10 +210,10 @@ func TestScriptsStayWithinMaxMemory(t *testing.T) {
 					if used := s.entryMemory(); used < evictionSlackBytes/2 || s.usedMemory() > bound+roomForKeys/5 {
 						t.Errorf("%s, %s, %d shards: keys take %d bytes, and all %d of %d", row.policy, row.call, shards, used, s.usedMemory(), bound)
 					}
-				}
-				if row.policy != config.NoEviction {
-					// Slow machines are still evicting what the script has added beyond the slack.
-					eventually(t, "calls are answered", func() bool { return c.run("CL.THROTTLE k 1 1 60") == "[0 2 1 -1 60]" })
+					if row.policy != config.NoEviction {
+						// Slow machines are still evicting what the script has added beyond the slack.
+						eventually(t, "calls are answered", func() bool { return c.run("CL.THROTTLE k 1 1 60") == "[0 2 1 -1 60]" })
+					}
 				}
 			})
 		})
