@@ -50,7 +50,7 @@ var working = []directive{
 	{name: "client-query-buffer-limit", kind: memory{least: mib}, value: "1073741824", field: func(c *Config) any { return &c.MaxQueryBytes }},
 	{name: "client-output-buffer-limit", kind: outputLimits{}, value: "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60",
 		field: func(c *Config) any { return &c.OutputLimits }},
-	{name: "maxmemory", kind: memoryBound{}, value: "0", help: "bytes that the server may use, or a share such as 75%; 0 for no limit",
+	{name: "maxmemory", kind: memoryBound{}, value: "0", usual: "75%", help: "bytes that the server may use, or a share such as 75%; 0 for no limit",
 		field: func(c *Config) any { return &c.MaxMemoryBytes }, givenMatters: true},
 	{name: "maxmemory-policy", kind: maxMemoryPolicies, value: VolatileShort,
 		help:  "which keys a full server evicts: volatile-short for those of limits of an hour or less, noeviction for none",

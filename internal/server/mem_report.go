@@ -51,7 +51,7 @@ func (w *evictionWarning) describe() string {
 	if last.Percent == 0 {
 		return last.Name
 	}
-	return fmt.Sprintf("%s, with %d%% of the memory for keys", last.Name, last.Percent)
+	return fmt.Sprintf("%s, with %d%% of the evictable memory", last.Name, last.Percent)
 }
 
 // warnOfEvictions logs each sort of loss at most once a minute.

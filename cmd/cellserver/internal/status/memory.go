@@ -66,7 +66,7 @@ func evicted(n *node) string {
 			what += ", lately " + last
 		}
 		if percent := n.info.Int(lastField + "_perc"); percent > 0 {
-			what += fmt.Sprintf(", with %d%% of the memory for keys", percent)
+			what += fmt.Sprintf(", with %d%% of the evictable memory", percent)
 		}
 		if count > 0 {
 			parts = append(parts, describe.Number(count)+" "+what)
