@@ -64,9 +64,11 @@ summarize_failures() {
 # tests_that ACTION FILE... lists the tests and subtests that ended so, as PACKAGE TEST.
 tests_that() { jq -r --arg action "$1" 'select(.Action == $action and .Test != null) | "\(.Package) \(.Test)"' "${@:2}" | sort -u; }
 
-# skipped_on_purpose FILE lists the tests that testenv.SkipUnlessAll or skipOptional in compat_test/clients has skipped.
+# skipped_on_purpose FILE lists the tests that testenv.SkipUnlessAll or skipOptional in compat_test/clients has skipped,
+# and the test that the stage spreadsheet runs.
 skipped_on_purpose() {
-  jq -r 'select(.Action == "output" and (.Output | endswith(": needs CELLSERVER_ALL=1\n") or endswith(", which CI does not install\n")))
+  jq -r 'select(.Action == "output" and (.Output | endswith(": needs CELLSERVER_ALL=1\n", ", which CI does not install\n",
+      ", which the stage spreadsheet installs\n")))
     | "\(.Package) \(.Test)"' "$1" | sort -u
 }
 

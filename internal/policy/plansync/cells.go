@@ -36,7 +36,7 @@ func unwrap(cell string) (text string, isWrapped bool) {
 func parseID(cell string) (string, error) {
 	id, isWrapped := unwrap(cell)
 	switch invisible := textfile.Invisible(id); {
-	case id == "":
+	case id == "" && cell != `""`: // as the console writes the caller whose ID is empty
 		return "", errors.New("the id is empty: fill it in, or remove the row")
 	case isWrapped:
 		return id, nil
@@ -51,14 +51,21 @@ func parseID(cell string) (string, error) {
 	return cell, nil
 }
 
+// keptDigits is the precision of a spreadsheet's numbers.
+const keptDigits = 15
+
+func isLongNumber(id string) bool {
+	return len(id) > keptDigits && strings.Trim(id, "0123456789") == ""
+}
+
 // checkRounding finds that a spreadsheet has kept only 15 digits of long numbers. One ID cannot show
 // that, but so many zeros are chance in only one file of a million.
 func checkRounding(customers iter.Seq[customer]) error {
-	const keptDigits, tellingZeros = 15, 6
+	const tellingZeros = 6
 	var last customer
 	zeros := 0
 	for c := range customers {
-		if len(c.id) > keptDigits && strings.Trim(c.id, "0123456789") == "" {
+		if isLongNumber(c.id) {
 			if strings.Trim(c.id[keptDigits:], "0") != "" {
 				return nil
 			}

@@ -122,7 +122,11 @@ func (t *table) customers(plans []string, g *guard) (l list, err error) {
 	if more > 0 {
 		faults = append(faults, fmt.Errorf("and %d more", more))
 	}
-	return l, errors.Join(append(faults, t.checkEnd(), checkRounding(l.all()))...)
+	faults = append(faults, t.checkEnd())
+	if !t.wrapsNumbers {
+		faults = append(faults, checkRounding(l.all()))
+	}
+	return l, errors.Join(faults...)
 }
 
 func (t *table) entry(r row) entry {

@@ -152,3 +152,15 @@ func FuzzRead(f *testing.F) {
 		}
 	})
 }
+
+// TestProtectedIDs: an ID in quotes of its own is taken at its word, and any other ID is never decoded.
+func TestProtectedIDs(t *testing.T) {
+	for cell, want := range map[string]string{
+		`"""1000000000000000000000"""`: "1000000000000000000000", `""""""`: "", `"""a\x3bb"""`: "a;b",
+		`'007`: `'007`, `a\x3bb`: `a\x3bb`, `=1+1`: `=1+1`, `1.10`: `1.10`, `TRUE`: `TRUE`,
+	} {
+		if got, err := read("id,plan\n" + cell + ",pro\n"); got != want+"=pro" || err != nil {
+			t.Errorf("the cell %s gives %q and %v, want the id %q", cell, got, err, want)
+		}
+	}
+}

@@ -35,6 +35,8 @@ type table struct {
 	header    row            // without empty cells at its end
 	columns   map[string]int // the position of each role that has a column
 	unended   bool           // the last row has no line end
+
+	wrapsNumbers bool // a long number among the IDs is protected from spreadsheets, so its zeros are no sign of rounding
 }
 
 // column returns the position of a role's column, or -1.
@@ -169,6 +171,8 @@ func (t *table) add(r row, g *guard) {
 		if t.malformed > maxFaults {
 			e.fault = "not shown"
 		}
+	} else if isLongNumber(e.id) && e.id != t.cell(r, idColumn) {
+		t.wrapsNumbers = true
 	}
 	hasAll := int64(t.rows.count) == g.file.rows
 	g.file.add(e.id, e.plan, e.cycle, e.zone)

@@ -2,30 +2,37 @@ package web
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
-	"github.com/cellserver/cellserver/internal/policy/describe"
 	"github.com/cellserver/cellserver/internal/sys/textfile"
 )
 
-var (
-	// formula matches a text that a spreadsheet may run, in CSV's quotes or not. In many locales a
-	// semicolon begins another field.
-	formula = regexp.MustCompile(`(^|;)[ "]*[-+=@＝＋－＠]`)
-	// signedNumber matches what is harmless although it begins like a formula, such as a phone number.
-	signedNumber = regexp.MustCompile(`^[-+]\d+$`)
-)
+// This file keeps names unchanged on their way through a spreadsheet. What a spreadsheet takes for a number, a date or a
+// formula depends on its maker and its language: MAR1, R100 and 10.100.100.100 all change somewhere. So the file
+// lists the few forms that are safe, and protects all others.
 
-// spreadsheetText returns a text as it is, so that it matches the same text in another system's export.
-// The exceptions are put in double quotes with Go's escapes: a formula, a text that is not plain, and
-// one that cellserver sync would take for damaged. Both the console and the sync reverse that.
+// safeForms begin with a letter or a digit, so none is a formula.
+var safeForms = regexp.MustCompile(`^(` + strings.Join([]string{
+	`0|[1-9]\d{0,10}`,                                       // Excel saves 12 digits as 1.23457E+11
+	`[A-Za-z]+([-.:/ ][A-Za-z]+)*`,                          // a number or a date needs a digit
+	`[[:alnum:]][-+.:/\w]*[_@][-+.:/\w@]*`,                  // and has neither _ nor @
+	`[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`, // a UUID
+}, "|") + `)$`)
+
+// valueWords have a safe form, but are true, false or a special number in some language, and come back in another spelling.
+var valueWords = strings.Fields(`true false wahr falsch vrai faux verdadero falso verdadeiro vero waar onwaar sand falsk sant falskt
+	sann usann tosi prawda pravda nepravda igaz hamis cert fals benar salah nan inf infinity`)
+
+// spreadsheetText returns a text as it is if that is safe, so that it matches the same text in another system's export.
+// Any other text is put in double quotes with Go's escapes. A spreadsheet keeps those quotes as part of the
+// cell, and both the console and cellserver sync remove them.
 func spreadsheetText(text string) string {
-	isFormula := formula.MatchString(text) && !signedNumber.MatchString(text)
-	looksDamaged := textfile.LooksReformatted(text) || strings.ContainsRune(text, utf8.RuneError)
-	if describe.Name(text) == text && !isFormula && !looksDamaged {
+	isValue := slices.Contains(valueWords, strings.ToLower(text))
+	if safeForms.MatchString(text) && !isValue && !textfile.LooksReformatted(text) {
 		return text
 	}
+	// In many locales a semicolon begins another cell, which could be a formula.
 	return strings.ReplaceAll(strconv.Quote(text), ";", `\x3b`)
 }

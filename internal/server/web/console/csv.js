@@ -29,8 +29,8 @@ export async function downloadList({ filter, db, entries, gaps }, goesOn) {
   for await (const [, { cells: own, states = [], limits = [], problem, note }] of rowsOf(entries, db)) {
     // The sync would take an empty cell as an order to remove the plan. This word makes it refuse the file.
     const [plan, cycle] = problem ? ["(unknown)", "(unknown)"] : [own.lasting_plan, own.cycle];
-    // cellserver sync knows a failed row by the first words of its note.
-    const cells = [own.id, plan, cycle, own.temporary_plan, states.join(", "), problem ? "the usage is missing: " + problem : note];
+    // cellserver sync knows a failed row by the first words of its note. A semicolon in the error could begin another cell.
+    const cells = [own.id, plan, cycle, own.temporary_plan, states.join(", "), problem ? "the usage is missing: " + problem.replaceAll(";", ",") : note];
     for (const { name, used, limit } of limits) {
       if (!columns.has(name)) columns.set(name, head.push("used: " + name, "limit: " + name) - 2);
       [cells[columns.get(name)], cells[columns.get(name) + 1]] = [used, limit < 0 ? "unlimited" : limit];

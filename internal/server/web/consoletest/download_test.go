@@ -11,7 +11,19 @@ import (
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
-// TestConsoleDownloadsWhatTheSyncReads: the file has IDs as they are, and a sync of it changes nothing. The
+// expectSync applies a file as cellserver sync does, and expects a text in its report.
+func expectSync(t *testing.T, s *testServer, content []byte, want string) {
+	t.Helper()
+	var out strings.Builder
+	sync := plansync.Sync{Out: &out, Errors: &out, Connect: func() (rueidis.Client, error) {
+		return rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{address(s)}, DisableCache: true})
+	}}
+	if err := sync.Run(bytes.NewReader(content)); err != nil || !strings.Contains(out.String(), want) {
+		t.Errorf("the sync reports %v: %s, want %s", err, &out, want)
+	}
+}
+
+// TestConsoleDownloadsWhatTheSyncReads: the file protects the IDs that need it, and a sync of it changes nothing. The
 // list of those near a quota begins with the nearest.
 func TestConsoleDownloadsWhatTheSyncReads(t *testing.T) {
 	testenv.SkipUnlessAll(t)
@@ -29,18 +41,12 @@ func TestConsoleDownloadsWhatTheSyncReads(t *testing.T) {
 	p := openConsole(t, s)
 	p.list("", "13 customers.")
 	_, content := p.downloadFile()
-	for _, line := range []string{"1042,pro,15@Europe/Berlin,max,", "007,pro,,,", "trial,,,pro,", `"""=1+1""",pro,`} {
+	for _, line := range []string{"1042,pro,15@Europe/Berlin,max,", `"""007""",pro,,,`, "trial,,,pro,", `"""=1+1""",pro,`} {
 		if !strings.Contains(string(content), "\r\n"+line) {
 			t.Errorf("the file lacks %s:\n%s", line, content)
 		}
 	}
-	var out strings.Builder
-	sync := plansync.Sync{Out: &out, Errors: &out, Connect: func() (rueidis.Client, error) {
-		return rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{address(s)}, DisableCache: true})
-	}}
-	if err := sync.Run(bytes.NewReader(content)); err != nil || !strings.Contains(out.String(), "0 changed, 13 unchanged") {
-		t.Errorf("%v: %s", err, &out)
-	}
+	expectSync(t, s, content, "0 changed, 13 unchanged")
 
 	for _, words := range []string{"a tokens 810", "a api 20", "b tokens 1200", "c tokens 990", "007 tokens 45000"} {
 		c.run("CL.CHARGE " + words)

@@ -68,7 +68,7 @@ func TestConsoleListsOverACluster(t *testing.T) {
 		do(fmt.Sprintf("c%06d", i), "CL.ASSIGN", "PLAN", "pro")
 		do(fmt.Sprintf("c%06d", i), "CL.CHARGE", "tokens", 1+i%100)
 	}
-	cells := map[string]string{"007": "007", "=1+1": `"=1+1"`, "a\n\xff": `"a\n\xff"`, `Zoë, "Z"`: `Zoë, "Z"`, "": `""`, "a}b": "a}b"}
+	cells := map[string]string{"007": `"007"`, "=1+1": `"=1+1"`, "a\n\xff": `"a\n\xff"`, `Zoë, "Z"`: `"Zoë, \"Z\""`, "": `""`, "a}b": `"a}b"`}
 	for id := range cells {
 		do(id, "CL.ASSIGN", "BLOCK")
 	}
@@ -111,7 +111,7 @@ func TestConsoleListsOverACluster(t *testing.T) {
 		}
 	}
 	if len(records) != 8 || got["id"] != "plan|cycle|temporary plan|state|note|used: api minute|limit: api minute|used: tokens month|limit: tokens month" ||
-		got["007"] != "max|15||blocked||0|20|42|unlimited" || !strings.Contains(records[7][5], "stored as a hash") {
+		got[`"007"`] != "max|15||blocked||0|20|42|unlimited" || !strings.Contains(records[7][5], "stored as a hash") {
 		t.Errorf("the file has %q", records)
 	}
 	p.Eval(`[...document.querySelectorAll("#list-rows button")].find((b) => b.textContent === "=1+1").focus()`)
@@ -129,7 +129,7 @@ func TestConsoleListsOverACluster(t *testing.T) {
 		t.Fatalf("%s has %d records", name, len(records))
 	}
 	for i, record := range records[1:] {
-		if record[0] != fmt.Sprintf("c%06d", i) || record[8] != strconv.Itoa(1+i%100) {
+		if record[0] != fmt.Sprintf(`"c%06d"`, i) || record[8] != strconv.Itoa(1+i%100) {
 			t.Fatalf("record %d is %q", i, record)
 		}
 	}
