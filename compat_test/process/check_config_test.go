@@ -38,6 +38,10 @@ func TestCheckConfig(t *testing.T) {
 	if entries, err := os.ReadDir(dir); len(entries) != 2 {
 		t.Errorf("the check leaves %v, %v", entries, err)
 	}
+	harness.WriteText(t, filepath.Join(dir, "policies"), "login tries 5/1m ban 1h\nlogin:pro tries 9/1m\n")
+	if code, out := check("--policy-file policies"); code != 0 || !strings.Contains(out, "policies:2: the plan pro has no ban") {
+		t.Errorf("a policy file with a warning: exit code %d: %s", code, out)
+	}
 	for _, row := range []struct {
 		options string
 		code    int

@@ -56,6 +56,7 @@ func Parse(name, content string) (*Set, error) {
 	if len(f.set.Policies) == 0 {
 		return nil, fmt.Errorf("%s: the file has no policy", name)
 	}
+	f.warnOfDroppedBans()
 	for _, p := range f.set.Policies {
 		if err := f.complete(p); err != nil {
 			return nil, err
@@ -282,12 +283,33 @@ func (l *Limit) doubt(replaced *Limit) string {
 	switch effect := effectOnUsage(replaced.Rule, l.Rule); {
 	case replaced.Rule.Window && effect != "":
 		return fmt.Sprintf("%s differs from %s in more than the count, so a change of plan %s", l.Rule.Stored(), replaced.Rule.Stored(), effect)
-	case l.Rule.Unlimited && l.Ban > 0:
+	case l.Rule.Unlimited && l.Ban > 0 && (l == replaced || replaced.Ban == 0): // a plan may repeat a ban
 		return "an unlimited rule refuses nobody, so its ban applies only under an override"
-	case replaced.Ban > 0 && l.Ban == 0 && l.Rule.Count > 0 && !l.Rule.Unlimited:
-		return fmt.Sprintf("the plan %s has no ban, unlike the limit that it replaces", l.Plan)
 	}
 	return ""
+}
+
+// warnOfDroppedBans names each plan's line that lacks the ban of the line that it replaces. These warnings
+// come before all others, since the server log shows only the first ones.
+func (f *file) warnOfDroppedBans() {
+	others := f.set.Warnings
+	f.set.Warnings = nil
+	for _, p := range f.set.Policies {
+		for _, l := range p.lines {
+			if replaced, _ := Named(p.Limits, []byte(l.Name)); replaced != nil && replaced.Ban > 0 && l.Ban == 0 {
+				f.warn(f.numbers[l], l.droppedBanWarning(replaced))
+			}
+		}
+	}
+	f.set.Warnings = append(f.set.Warnings, others...)
+}
+
+func (l *Limit) droppedBanWarning(replaced *Limit) string {
+	warning := fmt.Sprintf("the plan %s has no ban, unlike the limit that it replaces", l.Plan)
+	if l.Shadow { // such a line cannot have one
+		return warning
+	}
+	return warning + ": to keep it, add ban " + notation.FormatDuration(replaced.Ban) + " to this line"
 }
 
 // shadowWarning is apart from doubt so that no other warning hides it: a plan does not inherit shadow,

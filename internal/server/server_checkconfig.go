@@ -34,7 +34,7 @@ func CheckConfig(config Config) error {
 // writes nothing, and reads no data file. It may add to the configuration's Warnings.
 func CheckConfigFiles(config *Config) (unread []error, err error) {
 	users := newACL(newOperations(config))
-	unread, err = preflight.CheckFiles(*config, users)
+	unread, err = preflight.CheckFiles(config, users)
 	if users.HasLostRequirePass() {
 		config.Warnings = append(config.Warnings, aclcmd.LostRequirePass)
 	}

@@ -89,6 +89,9 @@ func (s *Service) HasCalendarLimits() bool {
 // Digest returns that of the policies in use, or "" if the server has no policy file.
 func (s *Service) Digest() string { return s.current.Load().Digest }
 
+// Warnings returns those about the lines of the policies in use.
+func (s *Service) Warnings() []string { return s.current.Load().Warnings }
+
 // Reload reads the policy file again. If it is faulty, the old policies stay, and the error is logged
 // and returned as a reply.
 func (s *Service) Reload() error {

@@ -17,15 +17,16 @@ import (
 )
 
 // CheckFiles returns the errors of files that are out of reach here, and the faults of the others. It
-// defines the users in a store, which must be new.
-func CheckFiles(c config.Config, users *acl.Store) (unread []error, faults error) {
+// defines the users in a store, which must be new, and adds the policy file's warnings to the configuration's.
+func CheckFiles(c *config.Config, users *acl.Store) (unread []error, faults error) {
 	silent, err := logging.New(new(config.Default()))
 	if err != nil {
 		return nil, err
 	}
 	silent.SetLevel("nothing")
-	_, ofPolicies := policycmd.New(c.Path(c.PolicyFile), shard.New(1), silent)
-	for _, err := range []error{loadUsers(&c, users, silent), ofPolicies, loadTLS(&c), peer.CheckClientCertificate(&c, silent)} {
+	policies, ofPolicies := policycmd.New(c.Path(c.PolicyFile), shard.New(1), silent)
+	c.Warnings = append(c.Warnings, policies.Warnings()...)
+	for _, err := range []error{loadUsers(c, users, silent), ofPolicies, loadTLS(c), peer.CheckClientCertificate(c, silent)} {
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 			unread = append(unread, err)
 		} else {
