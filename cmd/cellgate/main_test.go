@@ -32,7 +32,7 @@ func TestCommands(t *testing.T) {
 		}
 	}
 	for name, text := range map[string]string{
-		"r.yaml": example, "root/config/r": example, "more.yaml": "domain: api\nshadow_mode: true\n",
+		"r.yaml": example, "root/config/r": example, "more.yaml": "domain: api\nshadow_mode: true\ndescriptors: [{key: other}]\n",
 		"month.yaml": "domain: x\ndescriptors: [{key: k, rate_limit: {unit: month, requests_per_unit: 9}}]\n",
 		"bad.yaml":   "domain: x\ndescriptors:\n  - key: k\n    rate_limit: {unit: hours}\n",
 	} {

@@ -105,6 +105,28 @@ func TestCellgateReloadsOnSIGHUP(t *testing.T) {
 	harness.WaitFor(t, "the new limit holds", func() bool { return client.limitOf("user=probe") == 2 })
 }
 
+func TestCellgateRemovesAllRulesOnlyOnSIGHUP(t *testing.T) {
+	t.Parallel()
+	path := harness.WriteGateRules(t, yearlyRules(1, "user"))
+	g := harness.StartCellgate(t, "--rules", path)
+	client := grpcClient(g)
+	write := func(rules string, stale float64) {
+		t.Helper()
+		if err := os.Rename(harness.WriteGateRules(t, rules), path); err != nil {
+			t.Fatal(err)
+		}
+		harness.WaitFor(t, "cellgate has read the file", func() bool { return g.Metric("cellgate_rules_stale") == stale })
+	}
+	const cutOff = "domain: api\n"
+	write(cutOff, 1)
+	client.wantVerdicts("+-", "user=bob")
+	write(yearlyRules(1, "user"), 0)
+	write(cutOff, 1)
+	g.Signal(syscall.SIGHUP)
+	harness.WaitFor(t, "the file is applied", func() bool { return g.Metric("cellgate_rules_stale") == 0 })
+	client.wantVerdicts("+", "user=bob")
+}
+
 func TestCellgateEndsDespiteSilentConnection(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()

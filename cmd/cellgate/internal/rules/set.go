@@ -32,8 +32,9 @@ type Domain struct {
 	Name  string
 	Check *CheckSection // nil without a check section
 
-	file string // the first that has the domain
-	top  level
+	file     string // the first that has the domain
+	position string // of the domain in that file
+	top      level
 }
 
 // Compile joins files. Several may have the same domain only if mergeDomains is set.
@@ -44,7 +45,7 @@ func Compile(files []*File, mergeDomains bool) (*Set, error) {
 		d := s.domains[f.domain]
 		switch {
 		case d == nil:
-			d = &Domain{Name: f.domain, file: f.name}
+			d = &Domain{Name: f.domain, file: f.name, position: f.position}
 			s.domains[f.domain] = d
 		case !mergeDomains:
 			faults = append(faults, fmt.Errorf("%s: the domain %q is in %s too; --merge-domains allows that", f.position, f.domain, d.file))

@@ -53,6 +53,9 @@ func inNotation(text string) bool {
 
 // warnings returns those that only the rules of a domain together show.
 func (d *Domain) warnings() []string {
+	if len(d.top.nodes) == 0 {
+		return []string{fmt.Sprintf("%s: the domain %q has no rules, so the file may be cut off", d.position, d.Name)}
+	}
 	warnings := d.top.warnOfSiblings(nil)
 	names := map[string]bool{}
 	for rule := range d.top.all {

@@ -25,6 +25,7 @@ type service struct {
 	metrics *metrics.Metrics
 	health  *health
 	gate    *gate.Gate
+	inUse   *rules.Set // only for the goroutine that loads rules
 }
 
 // Run serves until ctx ends, and then drains: health checks fail, requests are still accepted for
@@ -89,13 +90,15 @@ func Run(ctx context.Context, config *settings.Settings, log *slog.Logger, reloa
 
 // followRules loads the first rules, and starts a goroutine that loads later ones until ctx ends.
 func (s *service) followRules(ctx context.Context, background *sync.WaitGroup, reload <-chan os.Signal) error {
+	const mayRemove = true
 	if s.Rules.XDS == nil {
 		watcher := watch.New(s.Rules.Paths, s.Rules.IgnoreDotFiles)
-		if err := s.load(watcher.Read()); err != nil {
+		files, err := watcher.Read()
+		if err := s.load(files, err, mayRemove); err != nil {
 			return err
 		}
 		background.Go(func() {
-			watcher.Run(ctx, reload, func(files []*rules.File, err error) { s.reload(files, err) })
+			watcher.Run(ctx, reload, func(files []*rules.File, err error, isForced bool) { s.reload(files, err, isForced) })
 		})
 		return nil
 	}
@@ -104,7 +107,8 @@ func (s *service) followRules(ctx context.Context, background *sync.WaitGroup, r
 	loaded := sync.OnceFunc(func() { close(first) })
 	background.Go(func() {
 		xds.Subscribe(ctx, *s.Rules.XDS, s.log, func(files []*rules.File, err error) error {
-			if err = s.reload(files, err); err == nil {
+			// A control plane sends whole resources, and only it can confirm that it means a removal.
+			if err = s.reload(files, err, mayRemove); err == nil {
 				loaded()
 			}
 			return err
@@ -133,8 +137,9 @@ func Compile(files []*rules.File, config *settings.Settings) (*rules.Set, error)
 	return set, nil
 }
 
-// load applies the result of reading rules, unless it is an error or they do not compile.
-func (s *service) load(files []*rules.File, err error) error {
+// load applies the result of reading rules, unless it is an error or they do not compile. Without mayRemove,
+// it also rejects rules that would leave a domain without limits, as a file that is cut off does.
+func (s *service) load(files []*rules.File, err error, mayRemove bool) error {
 	if err != nil {
 		return err
 	}
@@ -147,6 +152,12 @@ func (s *service) load(files []*rules.File, err error) error {
 			return fmt.Errorf("%s: the rule names a policy, which only a store has; give --store", rule.Position)
 		}
 	}
+	if !mayRemove {
+		if removals := s.inUse.Removals(set); removals != nil {
+			return fmt.Errorf("they would remove %s. If that is a mistake, fix the files before the next restart, which would apply them. "+
+				"To apply them now, send SIGHUP to each cellgate", strings.Join(removals, ", "))
+		}
+	}
 	for _, warning := range set.Warnings {
 		s.log.Warn("check the rules", "warning", warning)
 	}
@@ -154,6 +165,7 @@ func (s *service) load(files []*rules.File, err error) error {
 	if len(domains) == 0 {
 		s.log.Warn("there are no rules, so every request passes")
 	}
+	s.inUse = set
 	s.gate.SetRules(set)
 	s.health.setHasRules(len(domains) > 0)
 	s.metrics.Loaded(set)
@@ -162,8 +174,8 @@ func (s *service) load(files []*rules.File, err error) error {
 }
 
 // reload is load for a running service, which reports faults and goes on.
-func (s *service) reload(files []*rules.File, err error) error {
-	if err = s.load(files, err); err != nil {
+func (s *service) reload(files []*rules.File, err error, mayRemove bool) error {
+	if err = s.load(files, err, mayRemove); err != nil {
 		for fault := range strings.SplitSeq(err.Error(), "\n") {
 			s.log.Error("rejected the new rules; the old ones stay", "error", fault)
 		}

@@ -48,8 +48,9 @@ func (w *Watcher) Read() ([]*rules.File, error) {
 }
 
 // Run calls apply with the result of a read, once for each change, about a second after the files
-// have come to rest. A signal on force has them read at once. Run returns when ctx ends.
-func (w *Watcher) Run(ctx context.Context, force <-chan os.Signal, apply func([]*rules.File, error)) {
+// have come to rest. A signal on force has them read at once, and apply is told so. Run returns when
+// ctx ends.
+func (w *Watcher) Run(ctx context.Context, force <-chan os.Signal, apply func(files []*rules.File, err error, isForced bool)) {
 	// Unlike a ticker, the timer keeps polls apart after a slow apply.
 	timer := time.NewTimer(pollInterval)
 	defer timer.Stop()
@@ -60,7 +61,8 @@ func (w *Watcher) Run(ctx context.Context, force <-chan os.Signal, apply func([]
 		case <-ctx.Done():
 			return
 		case <-force:
-			apply(w.Read())
+			files, err := w.Read()
+			apply(files, err, true)
 		case <-timer.C:
 			present := w.scan()
 			if quiet++; !present.equal(previous) {
@@ -69,7 +71,8 @@ func (w *Watcher) Run(ctx context.Context, force <-chan os.Signal, apply func([]
 			w.stale = w.stale || !present.equal(w.seen)
 			if quiet >= quietPolls && (w.stale || w.opensNow()) {
 				if r, ok := w.read(present); ok {
-					apply(w.remember(r))
+					files, err := w.remember(r)
+					apply(files, err, false)
 				}
 			}
 		}

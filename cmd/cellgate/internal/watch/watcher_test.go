@@ -26,7 +26,7 @@ func run(t *testing.T, w *Watcher) *harness {
 	h := &harness{t, make(chan os.Signal), make(chan string, 100)}
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
-	go w.Run(ctx, h.force, func(files []*rules.File, err error) { h.applied <- describe(files, err) })
+	go w.Run(ctx, h.force, func(files []*rules.File, err error, _ bool) { h.applied <- describe(files, err) })
 	time.Sleep(pollInterval / 2)
 	return h
 }
