@@ -133,6 +133,9 @@ func TestChartSinglePod(t *testing.T) {
 		t.Error("new policies restart the pod")
 	}
 	harness.WriteText(t, filepath.Join(r.configDir, "policies.conf"), policies)
+	harness.WaitFor(t, "the removal is held back", func() bool { return strings.Contains(as("support", "INFO", "health"), "would remove the policy api") })
+	r.lose(pod) // the manual applies a removal by a restart
+	r.start(pod)
 	harness.WaitFor(t, "the plan has its new limit", func() bool { return strings.Contains(as("app", "CL.CHECK", "acme", "new", 0), "777/day") })
 
 	if maps.Equal(podAnnotations(renderChart(t, shippedPolicies, "--set=single=true,config=loglevel debug")), podAnnotations(r.chart)) {

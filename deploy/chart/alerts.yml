@@ -329,9 +329,9 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} can't load its policy file"
-          why: The server goes on with the policies that it had before, and would not start again with this file.
-          todo: The log names the line and the cause, and so does cellserver check FILE.
+          summary: "{{ $labels.instance }} has not applied its policy file"
+          why: The file is invalid, so a restart would fail. Or it removes a policy, a plan or a limit, which a restart would apply.
+          todo: The log says which. Fix the file, or apply a removal that you mean with CL.POLICY LOAD or SIGHUP.
 
       - alert: CellserverPoliciesDiffer
         expr: cellserver_policy_differing_nodes > 0
@@ -377,5 +377,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has rejected its latest rules"
-          why: It goes on with the rules that it had before, and would not start again with these.
-          todo: Its log names the fault, and so does cellgate validate FILE.
+          why: The rules are invalid, so a restart would fail. Or they leave a domain without limits, which a restart would apply.
+          todo: Its log says which. Fix the rules, or apply a removal that you mean with SIGHUP.

@@ -53,10 +53,7 @@ func (l *Limit) complete() {
 
 // String returns the limit as a canonical line of the file.
 func (l *Limit) String() string {
-	words := []string{l.Policy, l.Name, l.Rule.Stored()}
-	if l.Plan != "" {
-		words[0] += ":" + l.Plan
-	}
+	words := []string{l.owner(), l.Name, l.Rule.Stored()}
 	if l.Concurrent {
 		words = append(words, "lease", notation.FormatDuration(l.Lease))
 	}

@@ -54,6 +54,7 @@ func (s *Server) healthState() health.State {
 			Remedy: "Promote the replica with the highest offset, or accept the loss with CONFIG SET sync-replicas 0."})
 	}
 	state.Problems = append(state.Problems, s.holdoutProblems()...)
+	state.Problems = append(state.Problems, s.policies.Problems()...)
 	return state
 }
 

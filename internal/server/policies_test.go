@@ -209,14 +209,28 @@ func TestPolicyFileReloads(t *testing.T) {
 
 	// Kubernetes replaces a ConfigMap by turning a link.
 	testenv.NeedSymlinks(t)
-	replaceFile(t, path+".2", "shop hour 1/1h")
-	if err := os.Symlink(path+".2", path+".link"); err != nil {
-		t.Fatal(err)
+	swap := func(version, content string) {
+		replaceFile(t, path+version, content)
+		if err := os.Symlink(path+version, path+".link"); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.Rename(path+".link", path); err != nil {
+			t.Fatal(err)
+		}
 	}
-	if err := os.Rename(path+".link", path); err != nil {
-		t.Fatal(err)
-	}
+	swap(".2", "api hour 8/1h window\napi:team hour 99/1h window\nshop hour 1/1h")
 	eventually(t, "the changed file is loaded", func() bool { return strings.HasPrefix(c.run("CL.CHECK a shop 0"), "[0") })
+
+	swap(".3", "shop hour 1/1h")
+	eventually(t, "the removal is a problem", func() bool { return strings.Contains(c.run("INFO health"), "would remove the policy api.") })
+	expectMetrics("last_load_ok 0")
+	expectReplies(t, c, `
+		CL.CHECK c api 1 => [0 *
+		CL.POLICY LOAD => OK
+		CL.CHECK c api 1 => -ERR unknown policy*`)
+	if kinds, _ := healthOf(s); strings.Contains(kinds, "policy_file") {
+		t.Errorf("after CL.POLICY LOAD, the problems are %q", kinds)
+	}
 }
 
 func TestFaultyPolicyFileStopsAStart(t *testing.T) {

@@ -16,7 +16,7 @@ var (
 	policyInfo = prometheus.NewDesc("cellserver_policy_info",
 		"1, with the digest of the policies in use. Nodes with the same policies have the same digest.", []string{"digest"}, nil)
 	policyLoadOK = prometheus.NewDesc("cellserver_policy_last_load_ok",
-		"0 if the policy file was invalid when it was last read, so that older policies are in use.", nil, nil)
+		"0 if older policies are in use, because the policy file is invalid or would remove a policy, a plan or a limit.", nil, nil)
 	policyDecisions = prometheus.NewDesc("cellserver_policy_decisions_total",
 		"Calls of CL.CHECK, CL.MCHECK and CL.RESERVE, by limit: allowed, refused, shadow (it would have refused) or banned.", []string{"policy", "limit", "result"}, nil)
 	policyBlocked = prometheus.NewDesc("cellserver_policy_blocked_total",

@@ -100,7 +100,7 @@ type Status struct {
 // Status returns the present figures.
 func (s *Service) Status() Status {
 	set := s.current.Load()
-	status := Status{Digest: set.Digest, Policies: len(set.Policies), LoadFailed: s.loadFailed.Load()}
+	status := Status{Digest: set.Digest, Policies: len(set.Policies), LoadFailed: s.lastLoadError() != nil}
 	for i := range s.workers {
 		status.Blocked += s.workers[i].blocked.Load()
 		status.Unknown += s.workers[i].unknown.Load()

@@ -35,15 +35,28 @@ func (a fileState) equals(b fileState) bool {
 	return textfile.Unchanged(a.info, b.info)
 }
 
-func (s *Service) load() error {
+// A trigger is what has caused a load.
+type trigger int
+
+const (
+	onRequest trigger = iota // a start, CL.POLICY LOAD or SIGHUP
+	onChange                 // nobody has asked, so the load may remove nothing
+)
+
+func (s *Service) load(cause trigger) error {
 	s.loading.Lock()
 	defer s.loading.Unlock()
 	s.seen = stateOf(s.path) // before the read, so that a change during it is noticed
 	set, err := s.read()
-	if s.loadFailed.Store(err != nil); err != nil {
+	old := s.current.Load().Set
+	if err == nil && cause == onChange {
+		if removals := policy.Removals(old, set); removals != nil {
+			err = removalError(removals)
+		}
+	}
+	if s.loadError.Store(&err); err != nil {
 		return err
 	}
-	old := s.current.Load().Set
 	s.replace(set)
 	if s.Changed != nil && set.Digest != old.Digest {
 		s.Changed()
@@ -51,6 +64,14 @@ func (s *Service) load() error {
 	s.warn("", set.Warnings)
 	s.warn(s.path+": ", policy.Costs(old, set))
 	s.log.Notice("Loaded %d policies from %s, digest %s", len(set.Policies), s.path, set.Digest)
+	return nil
+}
+
+// lastLoadError returns nil if the policies in use are those that the file had when it was last read.
+func (s *Service) lastLoadError() error {
+	if err := s.loadError.Load(); err != nil {
+		return *err
+	}
 	return nil
 }
 
@@ -92,13 +113,15 @@ func (s *Service) Digest() string { return s.current.Load().Digest }
 // Warnings returns those about the lines of the policies in use.
 func (s *Service) Warnings() []string { return s.current.Load().Warnings }
 
-// Reload reads the policy file again. If it is faulty, the old policies stay, and the error is logged
-// and returned as a reply.
-func (s *Service) Reload() error {
+// Reload applies the policy file, whatever that removes. If it is faulty, the old policies stay, and the
+// error is logged and returned as a reply.
+func (s *Service) Reload() error { return s.reload(onRequest) }
+
+func (s *Service) reload(cause trigger) error {
 	if !s.HasFile() {
 		return errNoFile
 	}
-	if err := s.load(); err != nil {
+	if err := s.load(cause); err != nil {
 		s.log.Warning("Could not reload the policies, the old ones remain in use: %v", err)
 		return argv.ReplyError("ERR " + err.Error())
 	}
@@ -107,6 +130,7 @@ func (s *Service) Reload() error {
 
 // Watch reloads the policy file when it has changed, until stop is closed. It looks at every tick,
 // and waits until the file is the same at two in a row, so as not to read half of a write.
+// It does not apply a file that would remove a policy, a plan or a limit: see Problems.
 func (s *Service) Watch(ticks <-chan time.Time, stop <-chan struct{}) {
 	var previous fileState
 	for {
@@ -120,7 +144,7 @@ func (s *Service) Watch(ticks <-chan time.Time, stop <-chan struct{}) {
 		changed := !state.equals(s.seen)
 		s.loading.Unlock()
 		if changed && state.equals(previous) {
-			_ = s.Reload() // it logs a fault
+			_ = s.reload(onChange) // it logs a fault
 		}
 		previous = state
 	}

@@ -52,3 +52,55 @@ func TestReloadLogsItsCosts(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyARequestRemoves(t *testing.T) {
+	const whole = "api month 5/month\napi:pro month 9/month\n"
+	const mistyped = "api month 6/month\napi:por month 9/month\n"
+	path := filepath.Join(t.TempDir(), "policies.conf")
+	write := func(content string) {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	many := whole
+	for i := range maxNamedRemovals + 1 {
+		many += fmt.Sprintf("p%d l 1/1m\n", i)
+	}
+	write(whole)
+	log, logged := unittest.Log(t)
+	s, err := New(path, shard.New(1), log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, step := range []struct {
+		content        string
+		cause          trigger
+		inUse, removes string
+	}{
+		{mistyped, onChange, whole, "the plan api:pro."},
+		{mistyped, onChange, whole, "the plan api:pro."}, // writing it again confirms nothing
+		{"api month", onChange, whole, ""},
+		{mistyped, onChange, whole, "the plan api:pro."},
+		{whole, onChange, whole, ""},
+		{many, onChange, many, ""},
+		{whole, onChange, many, "the policy p9 and 1 more."},
+		{whole, onRequest, whole, ""},
+	} {
+		before := len(logged())
+		write(step.content)
+		_ = s.reload(step.cause) // the status tells the outcome
+		if got := strings.Join(s.current.Load().Lines, "\n") + "\n"; got != step.inUse {
+			t.Errorf("step %d: in use is %q, want %q", i, got, step.inUse)
+		}
+		if got, want := s.Status().LoadFailed, step.content != step.inUse; got != want {
+			t.Errorf("step %d: LoadFailed is %t, want %t", i, got, want)
+		}
+		problems := s.Problems()
+		if (problems != nil) != (step.removes != "") || !strings.Contains(fmt.Sprint(problems), step.removes) {
+			t.Errorf("step %d: the problems are %v, want one only for %q", i, problems, step.removes)
+		}
+		if got := logged()[before:]; !strings.Contains(got, step.removes) {
+			t.Errorf("step %d: logged %q, want %q", i, got, step.removes)
+		}
+	}
+}

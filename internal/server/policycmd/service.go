@@ -32,10 +32,10 @@ type Service struct {
 	current atomic.Pointer[loaded]
 	workers []worker // by shard
 
-	loading    sync.Mutex
-	seen       fileState // of the last load; guarded by loading
-	loadFailed atomic.Bool
-	counting   sync.Mutex // held to read the counters, and to carry them over to a new file
+	loading   sync.Mutex
+	seen      fileState             // of the last load; guarded by loading
+	loadError atomic.Pointer[error] // see lastLoadError
+	counting  sync.Mutex            // held to read the counters, and to carry them over to a new file
 
 	closing     sync.Mutex
 	unclosed    []engine.Key // the records for CloseRecords; guarded by closing
@@ -80,7 +80,7 @@ func New(path string, shards *shard.Set, log *logging.Logger) (*Service, error) 
 	if path == "" {
 		return s, nil
 	}
-	return s, s.load()
+	return s, s.load(onRequest)
 }
 
 // on returns the engine and the worker of a key's shard.

@@ -53,7 +53,7 @@ var Summaries = map[string]string{
 	"old_node":        "refuses a node whose release is too old",
 	"paused":          "holds calls back under CLIENT PAUSE",
 	"policies_differ": "has another policy file than other nodes",
-	"policy_file":     "cannot load its policy file",
+	"policy_file":     "has not applied its policy file",
 	"settings_differ": "has settings that a failover would change",
 	"slots":           "knows of slots that nobody serves",
 	"started_empty":   "started without data, and has a replica that keeps the earlier keys",

@@ -27,7 +27,8 @@ var errConsoleCommand = errors.New("the console may not use this command")
 // isConsoleCommand reports whether the page needs the command.
 func isConsoleCommand(words []string) bool {
 	names := []string{"CL.TOP", "CL.INSPECT", "DEL", "CL.USAGE", "CL.RESET", "CL.ASSIGN", "CL.UNASSIGN"}
-	return len(words) > 0 && slices.Contains(names, words[0]) || slices.Equal(words, []string{"CL.POLICY", "LIST"})
+	isReport := slices.Equal(words, []string{"CL.POLICY", "LIST"}) || slices.Equal(words, []string{"INFO", "health"})
+	return isReport || (len(words) > 0 && slices.Contains(names, words[0]))
 }
 
 // maxConsoleRequest is enough for the longest key, escaped.

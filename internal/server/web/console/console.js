@@ -4,6 +4,7 @@ import { refreshDifferences } from "./differences.js";
 import { $ } from "./dom.js";
 import { forgetList } from "./list.js";
 import { forgetRanking, refreshRanking } from "./ranking.js";
+import { refreshReload } from "./reload.js";
 import { followAddress, forgetSearch, prepareSearch, refreshSearch, repeatSearch } from "./search.js";
 import { refreshServer } from "./server.js";
 import { refreshTraffic } from "./traffic.js";
@@ -38,7 +39,7 @@ document.addEventListener("userchange", () => {
 });
 
 followAddress();
-repeat(() => refreshServer().then(refreshDifferences), 2000);
+repeat(() => refreshServer().then(refreshDifferences).then(refreshReload), 2000);
 repeat(refreshTraffic, 2000);
 repeat(refreshRanking, 4000);
 repeat(refreshSearch, 4000);

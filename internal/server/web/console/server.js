@@ -8,7 +8,7 @@ import { parse, Sample } from "./metrics.js";
 // server.master is the address of the master if changes must be made there. In a cluster they get
 // there from any node. server.differingNodes counts the nodes with another policy file.
 // server.hasDatabases tells whether another database than 0 is in use.
-export const server = { master: "", differingNodes: 0, hasPolicies: false, hasDatabases: false };
+export const server = { master: "", differingNodes: 0, reloadFailed: false, hasPolicies: false, hasDatabases: false };
 
 let last; // the sample before
 let lastDigest; // of the policy file
@@ -20,6 +20,7 @@ export async function refreshServer() {
     document.body.classList.remove("signed-out");
     server.master = m.has("cellserver_cluster_ok") ? "" : m.all("cellserver_master_link_up")[0]?.labels.master ?? "";
     server.differingNodes = m.value("cellserver_policy_differing_nodes");
+    server.reloadFailed = reloadFailed(m);
     show($("memory-most"), m.value("cellserver_memory_max_bytes") > 0 && " of " + bytes(m.value("cellserver_memory_max_bytes")));
     showWarnings(m);
     showDatabases(m);
@@ -72,8 +73,6 @@ const reloadFailed = (m) => Boolean(digest(m)) && m.value("cellserver_policy_las
 function showWarnings(m) {
   const warning = (title, ...text) => el("div", { class: "banner warn" }, el("b", {}, title), el("p", {}, ...text));
   show($("warnings"),
-    reloadFailed(m) && warning("The policy file could not be reloaded",
-      "The policies from before still apply. The server's log says what is wrong."),
     m.value("cellserver_budgets_at_risk") > 0 && warning("A crash would lose plans and budgets",
       "This server has no append-only file, so a crash loses all changes and usage since its last snapshot. ",
       "Run ", el("code", {}, "CONFIG SET appendonly yes"), ", and add ", el("code", {}, "appendonly yes"), " to its configuration."),

@@ -284,9 +284,11 @@ func TestConsoleSetups(t *testing.T) {
 	p.shows("policies", "2 of 5 used")
 
 	_, digest, _ := strings.Cut(c.run("CL.POLICY LIST"), `"digest" "`)
+	write("shop minute 1/1m\n")
+	p.shows("reload", "would remove the policy p0, ", "send CL.POLICY LOAD or SIGHUP")
 	write("api minute many")
 	c.run("CL.POLICY LOAD")
-	p.shows("warnings", "The policy file could not be reloaded")
+	p.shows("reload", "The policy file has not been applied", "The server's log says why")
 	p.shows("policy-file", digest[:16], "failed")
 
 	follows(t, replica, testenv.Address(master.config.Port))
