@@ -3,6 +3,7 @@ package gcra
 import (
 	"math"
 	"testing"
+	"time"
 )
 
 // benchmarkCalls are one call for each way through the arithmetic. The baseline to compare with is case=allowed.
@@ -19,6 +20,7 @@ var benchmarkCalls = []struct {
 	{"case=wide-tolerance", 20e9, Limit{MaxBurst: maxMaxBurst, Count: 1, Period: 86400}, 1},
 	{"case=wide-interval", 20e9, Limit{MaxBurst: 4, Count: math.MaxInt64, Period: math.MaxInt64}, 1},
 	{"case=window", 0, Limit{Count: 1000, Period: 60, Window: true}, 1},
+	{"case=window-in-use", int64(time.Minute) - start%int64(time.Minute) + 5, Limit{Count: 1000, Period: 60, Window: true}, 1},
 	{"case=error", 0, Limit{MaxBurst: 4, Count: 0, Period: 10}, 1},
 	{"case=beyond", 20e9, Limit{MaxBurst: maxMaxBurst, Count: 1, Period: math.MaxInt64}, math.MinInt64},
 }

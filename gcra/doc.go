@@ -75,6 +75,21 @@
 // With a Calendar, end is the end of a day, week, month or year in a time zone, and length is the
 // least that such a period can last. The rest is the same.
 //
+// # When zone data moves an end
+//
+// New time zone data can move the end of a running period, and nodes can differ in their data. An end
+// moves by a multiple of 15 minutes, or 9·10¹¹ ns, so the count is still the number's remainder. In a
+// zone other than UTC, a number that lies before the end, or more than 1000·count behind it, is read
+// as that remainder, provided that the end has moved by at most 4 hours and the remainder is at most
+// max(10⁹-1, 2·count). The next call that changes the count stores it behind the present end.
+//
+// Any number that the limit itself could have reached keeps its meaning. So an end that comes an hour
+// earlier still adds 3.6·10¹² to the usage of a limit from 3.6·10⁹ on. Only with SolePeriod can a real
+// count be taken for a moved one: Debit skips those numbers, but a lowered Count can meet one.
+//
+// A key that nothing has rewritten expires at the end for which it was stored. If the end has moved
+// later, the rest of that period starts from 0.
+//
 // # Queues
 //
 // Schedule makes a bucket a queue. A call that would be refused takes its tokens anyway, as in

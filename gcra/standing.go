@@ -19,7 +19,7 @@ func (l *Limit) Standing(stored, now int64) (s Standing, err error) {
 	switch {
 	case l.Window:
 		w := l.windowAt(now)
-		s.inWindow(w.used(stored), w.nanosLeft)
+		s.inWindow(l.used(w, stored, now), w.nanosLeft)
 	case decision.TAT > now:
 		s.inBucket(distance(now, decision.TAT), l.emissionInterval())
 	}

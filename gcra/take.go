@@ -42,7 +42,7 @@ func (l *Limit) refundInWindow(stored, now, quantity int64, decision *Decision) 
 	if err := Decide(stored, now, l, quantity, decision); err != nil {
 		return err
 	}
-	if w := l.windowAt(now); w.used(decision.TAT) <= uint64(l.Count) {
+	if l.used(l.windowAt(now), decision.TAT, now) <= uint64(l.Count) {
 		return nil
 	}
 	err := l.charge(now, 0, decision)
@@ -55,8 +55,9 @@ func (l *Limit) refundInWindow(stored, now, quantity int64, decision *Decision) 
 func (l *Limit) charge(now, quantity int64, decision *Decision) error {
 	from, token, most := now, l.emissionInterval(), distance(now, math.MaxInt64) // debt counts from there
 	ceiling := most
+	var w window
 	if l.Window {
-		w := l.windowAt(now)
+		w = l.windowAt(now)
 		from, token, most, ceiling = w.end, span{nanos: 1}, w.most, w.plausible
 	}
 	debt := distance(from, max(from, decision.TAT))
@@ -68,7 +69,10 @@ func (l *Limit) charge(now, quantity int64, decision *Decision) error {
 			return l.errTooFar(now)
 		}
 	}
-	if err := Decide(int64(uint64(from)+min(debt, ceiling)), now, l, 1, decision); err != nil {
+	if debt = min(debt, ceiling); l.Window {
+		debt = l.unmistakable(w, debt)
+	}
+	if err := Decide(int64(uint64(from)+debt), now, l, 1, decision); err != nil {
 		return err
 	}
 	if quantity != 0 {

@@ -24,13 +24,19 @@ func (l *Limit) decideInWindow(stored, now, quantity int64, decision *Decision) 
 		return err
 	}
 	w := l.windowAt(now)
-	count, used := uint64(l.Count), w.used(stored)
+	count, used := uint64(l.Count), uint64(0)
+	// The usual cases are told apart here, since used is too large to inline.
+	if number := distance(w.end, stored); number <= min(w.plausible, offsetStep) {
+		used = number // one before the end has wrapped around, and is far larger
+	} else if stored > now {
+		used = l.used(w, stored, now)
+	}
 	left := count - min(used, count)
 
 	limited, retryNanos, after := false, uint64(0), used
 	switch {
 	case quantity < 0:
-		after -= min(distance(quantity, 0), used)
+		after = l.unmistakable(w, used-min(distance(quantity, 0), used))
 	case used <= count && uint64(quantity) <= left:
 		if after += uint64(quantity); after > w.most {
 			return w.errTooFar()
@@ -111,8 +117,14 @@ func (l *Limit) windowAt(now int64) window {
 }
 
 // used is how many tokens a key's number says were taken in the window: how far it lies behind the end. A number of an earlier
-// window lies at the end or before it, and one of another period too far behind.
-func (w *window) used(stored int64) uint64 {
+// window lies at the end or before it, and one of another period too far behind. So does one whose end has moved.
+func (l *Limit) used(w window, stored, now int64) uint64 {
+	if stored <= now {
+		return 0 // there is no key, or it has expired
+	}
+	if count := l.movedCount(w.end, stored); count > 0 {
+		return count
+	}
 	if stored <= w.end || distance(w.end, stored) > w.plausible {
 		return 0
 	}
