@@ -149,7 +149,7 @@ func TestSyncOnStandalonePort(t *testing.T) {
 		slices.Reverse(plans)
 		file := harness.ManyCustomers(customers, plans[0])
 		sync := harness.SyncRun{URL: "redis://" + via.address}
-		sync.Want(t, file, 0, fmt.Sprint(customers, " changed, 0 unchanged"))
+		sync.With("--max-changes", fmt.Sprint(customers)).Want(t, file, 0, fmt.Sprint(customers, " changed, 0 unchanged"))
 		sync.With("--dry-run").Want(t, file, 0, fmt.Sprint(" 0 to change, ", customers, " unchanged"))
 	}
 	c.master(t).unlisted.Store(true)

@@ -219,7 +219,7 @@ func (s userStore) useConsole(t *testing.T) {
 func (s userStore) useTools(t *testing.T) {
 	sync := harness.SyncRun{URL: s.urlAs("sync")}
 	sync.Want(t, harness.ManyCustomers(20, "pro"), 0, ": 20 changed")
-	sync.Want(t, harness.ManyCustomers(20, ""), 0, ": 20 changed")
+	sync.With("--max-changes", "20").Want(t, harness.ManyCustomers(20, ""), 0, ": 20 changed")
 
 	flags := []string{"--store=" + s.urlAs("cellgate"), "--rules=" + harness.WriteGateRules(t, `domain: api
 descriptors:

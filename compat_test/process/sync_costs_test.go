@@ -14,10 +14,12 @@ func TestSyncSaysWhatItCosts(t *testing.T) {
 	n := harness.StartSingleStore(t, withPlans(t)...)[0]
 	run := harness.SyncRun{URL: n.URL()}
 	const rows = 600 // more than one pipeline
-	run.Want(t, harness.ManyCustomers(rows, "pro"), 0, "downgrades: 0\n", "counts that start anew: 580 (api month: 580)\n")
+	run.Want(t, harness.ManyCustomers(rows, "pro"), 0, "downgrades: 0\n")
 
-	emptied, costs := harness.ManyCustomers(rows, ""), "downgrades: 600 (api month: 600)\ncounts that start anew: 0\n"
-	run.With("--dry-run").Want(t, emptied, 0, costs,
+	emptied, costs := harness.ManyCustomers(rows, ""), "downgrades: 600 (api month: 600)\n"
+	const refusal = "nothing was changed: 600 of the 600 customers would be downgraded, which is more than 10%: if the file is right, add --max-changes 600"
+	run.Want(t, emptied, 1, costs, refusal)
+	run.With("--dry-run").Want(t, emptied, 1, costs, refusal,
 		"\"customer-1\": plan pro -> (none)\n  downgrade of api month: 20/month:2 -> 10/month:2\n")
 	run.With("--max-changes", "599").Want(t, emptied, 1, costs, "600 to change", "nothing was changed", "allows 599")
 	run.With("--max-changes", "599", "--dry-run").Want(t, emptied, 1, "allows 599")
@@ -58,16 +60,16 @@ func TestSyncAndCancellation(t *testing.T) {
 	n.Do(t, "CL.ASSIGN", "acme", "PLAN", "pro", "EX", 100_000)
 	cancelled := n.Do(t, "GET", "cl:{acme}")
 
-	const warning = `warning: "acme": a temporary plan becomes lasting, which undoes a cancellation`
+	const warning = `warning: "acme": the plan stays temporary`
 	run.Want(t, "id,plan\nacme,\n", 0, "0 changed")
 	run.Want(t, "id,plan in force,billing day,state,note\nacme,pro,,,\n", 0, "0 changed")
 	run.With("--dry-run").Want(t, "id,plan\nacme,pro\n", 0, warning)
-	run.Want(t, "id,plan\nacme,pro\n", 0, warning, "1 changed")
-	run.Want(t, "id,plan\nacme,pro\n", 0, "0 changed")
-	run.Want(t, "id,plan\nacme,\n", 0, "1 changed")
+	run.Want(t, "id,plan\nacme,pro\n", 0, warning, "0 changed")
 	if n.Do(t, "GET", "cl:{acme}") != cancelled {
-		t.Errorf("the cancellation has not come back: %s", n.Do(t, "CL.USAGE", "acme"))
+		t.Errorf("the cancellation is undone: %s", n.Do(t, "CL.USAGE", "acme"))
 	}
+	n.Do(t, "CL.ASSIGN", "acme", "PLAN", "pro", "EXAT", 1) // a trial ends, and the file says that it was bought
+	run.Want(t, "id,plan\nacme,pro\n", 0, "1 changed")
 	if strings.Contains(n.Do(t, "INFO", "commandstats"), "cmdstat_eval") {
 		t.Error("the sync has run a script")
 	}

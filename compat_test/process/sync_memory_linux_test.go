@@ -32,7 +32,7 @@ func BenchmarkSyncMemory(b *testing.B) {
 				{"changed", "pro,2026-01-20T10:00:00Z", nil},
 				{"removed", ",", nil},
 			} {
-				peak := peakOfSync(b, append(step.flags, url), func(file io.Writer) {
+				peak := peakOfSync(b, append(step.flags, url, fmt.Sprint("--max-changes=", rows)), func(file io.Writer) {
 					fmt.Fprintln(file, "customer_id,plan,cycle,zone,note")
 					for i := range rows {
 						fmt.Fprintf(file, "customer-%027d,%s,America/New_York,%s\r\n", i, step.cells, note)

@@ -134,6 +134,7 @@ func TestSyncClusterOverTLS(t *testing.T) {
 	n := testenv.Size(2000, 100_000)
 	run.Want(t, harness.ManyCustomers(n, "pro"), 0, fmt.Sprintf(": %d changed", n))
 	run.Want(t, harness.ManyCustomers(n, "pro"), 0, ": 0 changed")
+	run.Flags = append(run.Flags, "--max-changes", fmt.Sprint(n))
 	run.Want(t, harness.ManyCustomers(n, ""), 0, fmt.Sprintf(": %d changed", n))
 	run.Want(t, harness.ManyCustomers(n, ""), 0, ": 0 changed")
 	for i, master := range s {

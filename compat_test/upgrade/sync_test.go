@@ -32,13 +32,13 @@ func TestSyncReadsFilesAsBefore(t *testing.T) {
 	changeOrSummary := regexp.MustCompile(`(?m)^["\d].*`)
 	for _, file := range []string{
 		"id,plan,billing day,timezone\na,pro,15,UTC\nb,,2026-01-15,nowhere\n",
-		"Customer ID,id,plan,billing_cycle\na,1,pro,monthly\nb,2,,\n",
-		"id;tier;cycle;zone;tz\na;pro;28;UTC;UTC\nb;;01 @ UTC;Asia/Tokyo;\n",
+		"Customer ID,id,plan,billing_cycle\na,1,,monthly\nb,2,,\n",
+		"id;tier;cycle\na;pro;28\nb;;01 @ UTC\n",
 		"id,plan in force,cycle,note\na,pro,,the usage is missing: down\n",
 		"id,plan in force,plan,note\nb,pro,,the usage is missing: down\n",
 		"customer,tier\nExported,,2026-01-02\nID,Plan,Cycle\na,Pro,15.0\n",
 		"id,plan,customer_id,customer_id,,\n\"\"\"007\"\"\",pro,a,b,,\nid,plan,customer_id,customer_id\n",
-		"id,i_d,p-lan,cycle,time zone\na,b,pro,3,",
+		"id,i_d,p-lan,cycle,note\na,b,pro,3,",
 	} {
 		command := testenv.Command(binary, "sync", "--url", "redis://127.0.0.1:"+old.port, "--dry-run", "-")
 		command.Stdin = strings.NewReader(file)

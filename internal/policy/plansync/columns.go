@@ -26,7 +26,8 @@ var usualNames = map[string][]string{
 		"client_id", "user_id", "customer", "caller"},
 	planColumn:  {"plan", "plan_name", "plan_code", "plan_id", "subscription_plan", "tier", planInForce},
 	cycleColumn: {"cycle", "billing_day", "billing_cycle_anchor", "billing_anchor", "billing_cycle", "billing_date"},
-	zoneColumn:  {"zone", "time_zone", "billing_time_zone", "tz"},
+	zoneColumn: {"zone", "time_zone", "billing_time_zone", "tz", "time_zone_name", "time_zone_id", "tz_name", "iana_time_zone",
+		"customer_time_zone", "account_time_zone", "user_time_zone"},
 }
 
 var wordBreaks = strings.NewReplacer(" ", "", "_", "", "-", "")
@@ -78,7 +79,7 @@ func candidates(header []string, role string) (positions []int) {
 }
 
 // hasOwnNames reports whether a header has id, and plan or cycle. Releases up to 0.5.0 read such a file by
-// these three names alone. It must keep its meaning, so no other name counts in it unless the user gives it.
+// these three names alone. So no other name for these roles counts in it, unless the user gives it.
 func hasOwnNames(header []string) bool {
 	return named(header, idColumn) != nil && (named(header, planColumn) != nil || named(header, cycleColumn) != nil)
 }
@@ -106,11 +107,11 @@ func (c Columns) choose(header []string) (map[string]int, error) {
 	}
 	has := func(role string) bool { _, ok := chosen[role]; return ok }
 	for _, role := range roles {
-		if _, isGiven := c[role]; isGiven || role == zoneColumn && (hasOwnNames(header) || !has(cycleColumn)) {
+		if _, isGiven := c[role]; isGiven || (role == zoneColumn && !has(cycleColumn)) {
 			continue
 		}
 		found := candidates(header, role)
-		if hasOwnNames(header) {
+		if hasOwnNames(header) && role != zoneColumn {
 			found = named(header, role)
 		}
 		if found = slices.DeleteFunc(found, func(i int) bool { return roleAt[i] != "" }); len(found) > 0 {
@@ -166,4 +167,16 @@ func (t *table) describeColumns(given Columns) (lines []string) {
 		lines = append(lines, "columns ignored: "+strings.Join(ignored, ", "))
 	}
 	return append(lines, advice...)
+}
+
+// adviceOnColumns returns what follows the error for faulty rows if the sync has guessed a column, or else "".
+func (t *table) adviceOnColumns() string {
+	const advice = " (if a column is misread, name another or none, as in --column %s=)"
+	switch {
+	case t.column(zoneColumn) >= 0:
+		return fmt.Sprintf(advice, zoneColumn)
+	case !hasOwnNames(t.header.cells):
+		return fmt.Sprintf(advice, cycleColumn)
+	}
+	return ""
 }

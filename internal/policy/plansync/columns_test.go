@@ -20,9 +20,11 @@ func TestChoiceOfColumns(t *testing.T) {
 		{"customer_id,Stra\xdfe,plan\na,M\xfcller\x92s,pro\n", "", "a=pro"},
 		{"customer_id,plan,note,note\na,pro,x,y\n", "", "a=pro"},
 
-		// With id, and plan or cycle, no other name counts unless it is given.
+		// With id, and plan or cycle, no other name for these counts unless it is given.
 		{"id,Customer ID,plan,billing day,timezone\n1,a,pro,15,UTC\n", "", "1=pro"},
-		{"id,tier,cycle,zone\n1,pro,15,UTC\n", "", "1=15"},
+		{"id,tier,cycle,zone\n1,pro,15,UTC\n", "", "1=15@UTC"},
+		{"id,plan,cycle,timezone\nc1,pro,15,Europe/Berlin\n", "", "c1=pro,15@Europe/Berlin"},
+		{"id,plan,cycle,zone\nc1,pro,15,eu-west\n", "zone=", "c1=pro,15"},
 		{"customer,tier\nid,plan\n1,pro\n", "", "1=pro"},
 		{"id,plan,cycle\na,NULL,\\N\nb,pro,null\n", "", "a=, b=pro,"},
 		{"Exported,,2026-01-02\nid,plan,cycle\n1,pro,3\n", "", "1=pro,3"},

@@ -19,14 +19,12 @@ type costKind int
 
 const (
 	downgrade costKind = iota
-	newCount
 	suspension
 	costKinds
 )
 
 var costNames = [costKinds]struct{ one, all string }{
 	downgrade:  {"downgrade", "downgrades"},
-	newCount:   {"new count", "counts that start anew"},
 	suspension: {"suspended top-up", "top-ups that are suspended"},
 }
 
@@ -55,17 +53,16 @@ func (e *estimator) costs(before, after []assignment) []cost {
 	if isKnown {
 		return costs
 	}
-	// A temporary plan only puts a downgrade off, whereas it does decide which counters are in use.
+	// A temporary plan only puts a downgrade off.
 	e.compare(lastingOnly(before), lastingOnly(after), func(was, is *policy.Limit) {
 		if allowsLess(was, is) {
 			costs = append(costs, costOf(downgrade, was, is))
 		}
 	})
-	e.compare(before, after, func(was, is *policy.Limit) {
-		if was != nil && !policy.SameCounter(was, is) {
-			costs = append(costs, costOf(newCount, was, is))
-		}
-	})
+	// An export that has lost its billing days would move every customer's month.
+	if day := lasting(before, cycleColumn); day != "" && lasting(after, cycleColumn) == "" {
+		costs = append(costs, cost{downgrade, "billing day", day, none})
+	}
 	for _, a := range before {
 		if a.kind == "extra" && a.isActive {
 			costs = append(costs, e.costOfTopUp(a, before, after)...)

@@ -41,10 +41,10 @@ c:wide n 6 concurrent
 	for _, c := range []struct{ before, after, want string }{
 		{"", "plan=pro", ""},
 		{"plan=pro", "", "downgrade q n"},
-		{"", "plan=daily", "new count q n"},
-		{"", "plan=small", "downgrade q n, new count q n"},
-		{"", "plan=yearly", "new count q n"},
-		{"plan=yearly", "", "new count q n"},
+		{"", "plan=daily", ""},
+		{"", "plan=small", "downgrade q n"},
+		{"", "plan=yearly", ""},
+		{"plan=yearly", "", ""},
 		{"", "plan=zero", "downgrade q n"},
 		{"", "plan=open", ""},
 		{"plan=open", "plan=pro", "downgrade q n"},
@@ -52,21 +52,18 @@ c:wide n 6 concurrent
 		{"plan=soft", "", "downgrade q n"},
 		{"", "plan=capped", "downgrade q m"},
 		{"plan=capped", "", ""},
-		{"", "plan=fast", "new count b n"},
+		{"", "plan=fast", ""},
 		{"", "plan=even", "downgrade b n"},
 		{"plan=wide", "", "downgrade c n"},
 		{"plan=gone", "", ""},
-		{"cycle=15", "cycle=16", "new count q n"},
-		{"", "cycle=1@Etc/UTC", ""},
-		{"cycle=15@Asia/Kolkata", "cycle=15@Asia/Calcutta", ""},
-		{"plan=daily", "plan=daily cycle=15", ""},
+		{"cycle=15", "cycle=16", ""},
+		{"cycle=15", "", "downgrade billing day"},
 		{"plan=pro limit=7/month:3", "limit=7/month:3 cycle=9", ""},
 		{"plan=pro limit~7/month:3", "limit~7/month:3 cycle=9", "downgrade q n"},
 		{"plan=pro plan~pro", "plan=small plan~pro", "downgrade q n"},
-		{"plan=daily plan~pro", "plan=daily plan~pro cycle=2", "new count q n"},
-		{"extra~5", "extra~5 plan=daily", "new count q n, suspended top-up q n"},
-		{"extra~5", "extra~5 plan=yearly", "new count q n"},
-		{"extra~5", "extra~5 cycle=9", "new count q n"},
+		{"extra~5", "extra~5 plan=daily", "suspended top-up q n"},
+		{"extra~5", "extra~5 plan=yearly", ""},
+		{"extra~5", "extra~5 cycle=9", ""},
 		{"extra~5", "extra~5 plan=open", ""},
 		{"extra~5 plan=pro", "extra~5", "downgrade q n"},
 		{"extra~5 plan~pro", "extra~5 plan~pro plan=daily", ""},
@@ -84,8 +81,8 @@ c:wide n 6 concurrent
 func TestChangesForARow(t *testing.T) {
 	for _, c := range []struct{ file, has, want, warning string }{
 		{"id,plan\na,\n", "plan~pro", "", ""},
-		{"id,plan\na,pro\n", "plan~pro", "plan >pro", warnMadeLasting},
-		{"id,plan\na,team\n", "plan~team plan=pro", "plan pro>team", warnMadeLasting},
+		{"id,plan\na,pro\n", "plan~pro", "", warnStaysTemporary},
+		{"id,plan\na,team\n", "plan~team plan=pro", "", warnStaysTemporary},
 		{"id,plan\na,pro\n", "plan~pro plan=pro", "", ""},
 		{"id,plan\na,pro\n", "plan~team", "plan >pro", ""},
 
@@ -118,6 +115,25 @@ func TestChangesForARow(t *testing.T) {
 		}
 		if got != c.want || strings.Join(warnings, "") != c.warning {
 			t.Errorf("%q for %q: %q, %q, want %q, %q", c.file, c.has, got, warnings, c.want, c.warning)
+		}
+	}
+}
+
+func TestExtentOfASync(t *testing.T) {
+	for _, c := range []struct {
+		maxChanges        *int
+		total, downgrades int
+		want              string
+	}{
+		{nil, 10, 10, "<nil>"},
+		{nil, 11, 11, "11 of the 11 customers would be downgraded, which is more than 10%: if the file is right, add --max-changes 11"},
+		{nil, 110, 11, "<nil>"},
+		{nil, 109, 11, "add --max-changes 109"},
+		{new(109), 109, 109, "<nil>"},
+		{new(108), 109, 0, "allows 108"},
+	} {
+		if err := (Sync{MaxChanges: c.maxChanges}).checkExtent(c.total, c.total, c.downgrades); !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%d changes with %d downgrades: got %v, want %s", c.total, c.downgrades, err, c.want)
 		}
 	}
 }

@@ -46,10 +46,12 @@ func (d *differenceList) all(l list) iter.Seq[difference] {
 	}
 }
 
+// changes returns them in the order in which they are sent. A customer's cycle comes before its plan, so
+// that a new plan's usage never passes through a month of the old billing day, which might reset it.
 func (d *differenceList) changes(l list) iter.Seq[change] {
 	return func(yield func(change) bool) {
 		for one := range d.all(l) {
-			for _, c := range one.changes {
+			for _, c := range slices.Backward(one.changes) {
 				if !yield(c) {
 					return
 				}
@@ -58,10 +60,10 @@ func (d *differenceList) changes(l list) iter.Seq[change] {
 	}
 }
 
-// The warnings are about changes that the file asks for, but that its author may not mean.
+// The warnings are about rows that may not say what their author means.
 const (
-	warnMadeLasting = "a temporary plan becomes lasting, which undoes a cancellation or keeps a trial for good; " +
-		"if that is not meant, give the plan that follows its end"
+	warnStaysTemporary = "the plan stays temporary, because it may be cancelled or a trial; " +
+		"if it is to outlast its end, assign it with CL.ASSIGN"
 	warnPlanInForce = `the new lasting plan is from the column "plan in force", so it may be a trial that has ended`
 	warnShortMonth  = "the new billing day is from the last date of a short month, so the true day may be later; " +
 		"if so, give the day or the date of the sign-up"
@@ -83,8 +85,10 @@ func (l list) changesFor(c customer, has []assignment) (changes []change, warnin
 		case l.plansInForce:
 			warning = warnPlanInForce
 		case isTemporaryNow:
-			// A trial that was bought looks the same as a cancellation, so the file must decide.
-			warning = warnMadeLasting
+			// Billing systems list a cancelled plan until its end. If the file still has it after that, it is assigned then.
+			if from != to {
+				to, warnings = from, append(warnings, warnStaysTemporary)
+			}
 		}
 		if from == to {
 			continue

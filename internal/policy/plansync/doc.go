@@ -7,7 +7,7 @@
 // for all stay.
 //
 // The file is read as spreadsheets and databases export it. A cell whose meaning is in doubt is a fault,
-// and the choice of columns is always printed. A file that a release has accepted keeps its meaning.
+// and the choice of columns is always printed.
 //
 // # Memory
 //
@@ -20,10 +20,9 @@
 //
 // # Costs
 //
-// A downgrade is a lower rate, a lower burst, fewer places, or a limit that begins to refuse. To
-// compare periods, a month is 30 days and a year is 12 such months. A downgrade counts even if a
-// temporary plan or override puts it off, and a count starts anew even if nothing is used yet. Plans
-// that calls name are not considered.
+// A downgrade is a lower rate, a lower burst, fewer places, a limit that begins to refuse, or the loss
+// of a billing day. To compare periods, a month is 30 days and a year is 12 such months. A downgrade counts
+// even if a temporary plan or override puts it off. Plans that calls name are not considered.
 //
 // # The column "plan in force"
 //

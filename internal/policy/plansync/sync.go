@@ -20,7 +20,8 @@ type Sync struct {
 	Columns Columns
 	// DryRun lists the changes instead of making them.
 	DryRun bool
-	// MaxChanges, unless it is nil, is how many customers may change. If more would, none does.
+	// MaxChanges, unless it is nil, is how many customers may change. If more would, none does. It
+	// replaces the usual bound on downgrades.
 	MaxChanges *int
 	// Out gets the columns, that list, the costs and a summary. Errors gets a line for each fault, and
 	// for each kind of warning and of refusal.
@@ -50,10 +51,10 @@ func (s Sync) Run(content io.Reader) error {
 		return err
 	}
 	l, err := t.customers(target.file.Plans, g)
-	if err != nil && !isShortage(err) && !hasOwnNames(t.header.cells) {
-		return fmt.Errorf("%w (if a column is misread, name another or none, as in --column cycle=)", s.reject(err))
-	} else if err != nil {
+	if err != nil && isShortage(err) {
 		return s.reject(err)
+	} else if err != nil {
+		return fmt.Errorf("%w%s", s.reject(err), t.adviceOnColumns())
 	}
 	return s.apply(&run{target: target, list: l, guard: g})
 }
@@ -91,13 +92,13 @@ func (s Sync) apply(r *run) error {
 	if err := r.compare(); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	s.printDifferences(r)
+	downgrades := s.printDifferences(r)
 	r.warnings.printAsWarnings(s.Errors)
 
 	total, differing := r.list.customers.count, r.differences.records.count
 	unchanged := total - differing - r.refused
-	isTooMuch, verb := s.MaxChanges != nil && differing > *s.MaxChanges, "to change"
-	if !s.DryRun && !isTooMuch {
+	excess, verb := s.checkExtent(total, differing, downgrades), "to change"
+	if !s.DryRun && excess == nil {
 		if err := r.guard.checkFor(r.stored); err != nil {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
@@ -110,8 +111,8 @@ func (s Sync) apply(r *run) error {
 	fmt.Fprintf(s.Out, "%d customers (%s): %d %s, %d unchanged, %d refused\n", total, strings.Join(r.list.kinds, ", "),
 		total-unchanged-r.refused, verb, unchanged, r.refused)
 	switch {
-	case isTooMuch:
-		return fmt.Errorf("nothing was changed: %d of the customers would change, and --max-changes allows %d", differing, *s.MaxChanges)
+	case excess != nil:
+		return fmt.Errorf("nothing was changed: %w", excess)
 	case r.refused > 0:
 		return fmt.Errorf("the server refused %d of the customers", r.refused)
 	case s.DryRun:
@@ -120,7 +121,28 @@ func (s Sync) apply(r *run) error {
 	return r.target.confirmSaved(r.list, r.differences.changes(r.list))
 }
 
-func (s Sync) printDifferences(r *run) {
+// Without MaxChanges, a sync may downgrade this part of the file's customers, or this number if that is more.
+// A broken export is the likeliest cause of more downgrades.
+const (
+	maxDowngradePercent = 10
+	harmlessDowngrades  = 10
+)
+
+// checkExtent returns an error if the sync would change too many customers.
+func (s Sync) checkExtent(total, differing, downgrades int) error {
+	isLargePart := downgrades*100 > total*maxDowngradePercent
+	switch {
+	case s.MaxChanges != nil && differing > *s.MaxChanges:
+		return fmt.Errorf("%d of the customers would change, and --max-changes allows %d", differing, *s.MaxChanges)
+	case s.MaxChanges == nil && isLargePart && downgrades > harmlessDowngrades:
+		return fmt.Errorf("%d of the %d customers would be downgraded, which is more than %d%%: if the file is right, add --max-changes %d",
+			downgrades, total, maxDowngradePercent, differing)
+	}
+	return nil
+}
+
+// printDifferences returns how many customers are downgraded.
+func (s Sync) printDifferences(r *run) (downgrades int) {
 	e := estimator{file: r.target.file, known: map[string][]cost{}}
 	var totals costTotals
 	for d := range r.differences.all(r.list) {
@@ -131,6 +153,7 @@ func (s Sync) printDifferences(r *run) {
 		}
 	}
 	totals.print(s.Out)
+	return totals[downgrade].customers
 }
 
 // compare reads every customer, and changes none.

@@ -22,7 +22,8 @@ var Command = cli.Command{
 	Page: "how-to/sync.md",
 	Options: []cli.Option{
 		{Name: "dry-run", Help: "list the changes, and make none"},
-		{Name: "max-changes", Value: "N", Help: "change nothing, and fail, if more than N callers would change"},
+		{Name: "max-changes", Value: "N", Help: "change nothing, and fail, if more than N callers would change; " +
+			"without it, if more than 10% of them, and more than ten, would be downgraded"},
 		{Name: "column", Value: "ROLE=NAME", Help: "name the column of id, plan, cycle or zone; repeatable"},
 	},
 	Shared: remote.Options,
