@@ -9,7 +9,7 @@ import (
 // A CalendarPeriod is a period whose length the calendar decides.
 type CalendarPeriod uint8
 
-// The calendar periods. Each begins at midnight.
+// The calendar periods. Each begins at midnight, except for a Month with a FirstSecond.
 const (
 	Day  CalendarPeriod = iota + 1
 	Week                // from Monday
@@ -38,16 +38,18 @@ type Calendar struct {
 	// FirstDay, from 1 to 31, is the day on which a Month begins, such as a billing day. A month that is
 	// too short for it begins on its last day. 0 means 1.
 	FirstDay int
+	// FirstSecond, below 86,400, is the time of that day at which a Month begins, as the zone's clocks show it.
+	FirstSecond int
 
 	// Cache, if set, answers in End's place. It must return what End does without it.
 	Cache interface{ End(now int64) int64 }
 }
 
-// String returns the calendar as commands have it: MONTH, MONTH:15 or MONTH@Europe/Berlin.
+// String returns the calendar as commands have it: MONTH, MONTH:15, MONTH:15T18:30 or MONTH@Europe/Berlin.
 func (c *Calendar) String() string {
 	name := c.Period.String()
-	if c.Period == Month && c.FirstDay > 1 {
-		name += ":" + strconv.Itoa(c.FirstDay)
+	if c.Period == Month && (c.FirstDay > 1 || c.FirstSecond > 0) {
+		name += ":" + string(c.AppendBeginning(nil))
 	}
 	if c.Zone == nil || c.Zone == time.UTC {
 		return name
@@ -55,8 +57,23 @@ func (c *Calendar) String() string {
 	return name + "@" + c.Zone.String()
 }
 
+// AppendBeginning appends when a Month begins: 15, 15T18:30 or 15T18:30:07.
+func (c *Calendar) AppendBeginning(b []byte) []byte {
+	b = strconv.AppendInt(b, int64(max(c.FirstDay, 1)), 10)
+	if c.FirstSecond == 0 {
+		return b
+	}
+	twoDigits := func(before byte, n int) { b = append(b, before, byte('0'+n/10), byte('0'+n%10)) }
+	twoDigits('T', c.FirstSecond/3600)
+	twoDigits(':', c.FirstSecond/60%60)
+	if seconds := c.FirstSecond % 60; seconds > 0 {
+		twoDigits(':', seconds)
+	}
+	return b
+}
+
 // End returns the end of the period that contains now: the first instant at which the zone's clocks
-// show the next period's first day, also where they skip or repeat midnight. Both times are Unix
+// reach the next period's beginning, also where they skip or repeat it. Both times are Unix
 // nanoseconds, and an end past the year 2262 is math.MaxInt64.
 func (c *Calendar) End(now int64) int64 {
 	if c.Cache != nil {
@@ -66,7 +83,12 @@ func (c *Calendar) End(now int64) int64 {
 	if c.Zone != nil {
 		t = t.In(c.Zone)
 	}
-	end := firstShowing(t, c.nextMidnight(t))
+	var end int64
+	if c.Period == Month && c.FirstSecond > 0 {
+		end = c.nextBeginning(t)
+	} else {
+		end = firstShowing(t, c.nextMidnight(t))
+	}
 	if end > math.MaxInt64/nanosPerSecond {
 		return math.MaxInt64
 	}
@@ -93,10 +115,26 @@ func (c *Calendar) nextMidnight(t time.Time) int64 {
 	return time.Date(year, month, day, 0, 0, 0, 0, time.UTC).Unix()
 }
 
+// nextBeginning returns the first Unix second after t at which a Month with a FirstSecond begins. The
+// clocks alone do not tell that: in a repeated hour, they show a time before a beginning that has passed.
+func (c *Calendar) nextBeginning(t time.Time) int64 {
+	const daySeconds = 24 * 60 * 60 // more than any zone's offset
+	year, month, _ := t.Date()
+	for ; ; month++ {
+		reading := time.Date(year, month, c.firstDayIn(year, month), 0, 0, c.FirstSecond, 0, time.UTC).Unix()
+		if reading+daySeconds < t.Unix() {
+			continue // it has passed in every zone
+		}
+		if at := firstShowing(time.Unix(reading-daySeconds, 0).In(t.Location()), reading); at > t.Unix() {
+			return at
+		}
+	}
+}
+
 // firstDayIn returns the day of that month on which a Month begins.
 func (c *Calendar) firstDayIn(year int, month time.Month) int {
-	if c.FirstDay <= 1 {
-		return 1
+	if c.FirstDay <= 28 { // every month has that day
+		return max(c.FirstDay, 1)
 	}
 	return min(c.FirstDay, time.Date(year, month+1, 0, 0, 0, 0, 0, time.UTC).Day())
 }

@@ -61,6 +61,31 @@ func TestCalendarEnd(t *testing.T) {
 	}
 }
 
+func TestMonthBeginsAtTimeOfDay(t *testing.T) {
+	for _, c := range []struct {
+		why             string
+		day             int
+		clock           time.Duration
+		zone, now, want string
+	}{
+		{"the last instant", 15, 18*time.Hour + 7*time.Second, "UTC", "2026-01-15T18:00:06.999999999Z", "2026-01-15T18:00:07Z"},
+		{"the first instant", 15, 18 * time.Hour, "UTC", "2026-12-15T18:00:00Z", "2027-01-15T18:00:00Z"},
+		{"a short month", 31, 18 * time.Hour, "UTC", "2026-02-28T17:00:00Z", "2026-02-28T18:00:00Z"},
+		{"after a short month", 31, 18 * time.Hour, "UTC", "2026-02-28T18:00:00Z", "2026-03-31T18:00:00Z"},
+		{"far ahead of UTC", 1, time.Second, "Pacific/Kiritimati", "2026-02-01T00:00:00+14:00", "2026-02-01T00:00:01+14:00"},
+		{"far behind UTC", 31, 24*time.Hour - time.Second, "Etc/GMT+12", "2026-01-31T23:59:58-12:00", "2026-01-31T23:59:59-12:00"},
+		{"a skipped time", 29, 150 * time.Minute, "Europe/Berlin", "2026-03-20T00:00:00Z", "2026-03-29T03:00:00+02:00"},
+		{"before a repeated time", 25, 150 * time.Minute, "Europe/Berlin", "2026-10-25T02:10:00+02:00", "2026-10-25T02:30:00+02:00"},
+		{"between its two showings", 25, 150 * time.Minute, "Europe/Berlin", "2026-10-25T02:10:00+01:00", "2026-11-25T02:30:00+01:00"},
+	} {
+		month := calendarIn(t, Month, c.zone)
+		month.FirstDay, month.FirstSecond = c.day, int(c.clock.Seconds())
+		if got := month.End(instantOf(t, c.now)); got != instantOf(t, c.want) {
+			t.Errorf("%s: ends at %v, want %s", c.why, time.Unix(0, got).UTC(), c.want)
+		}
+	}
+}
+
 // A period ends exactly where its name on the zone's wall calendar changes.
 func TestCalendarEndsWhereTheDateChanges(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))

@@ -47,7 +47,7 @@ func (lim *Limit) calendar() *gcra.Calendar {
 		return nil
 	}
 	var word [64]byte
-	c, _ := calendar.Parse(keyrule.AppendCalendar(word[:0], lim.Calendar.String(), lim.FirstDay, lim.Zone))
+	c, _ := calendar.ParseInRule(keyrule.AppendCalendar(word[:0], lim.Calendar.String(), lim.FirstDay, lim.Zone))
 	return c
 }
 

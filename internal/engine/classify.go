@@ -96,6 +96,10 @@ func (e *Engine) describeGroup(key []byte) string {
 // its count, whatever the caller's billing day and time zone.
 func alignmentOf(period []byte) time.Duration {
 	switch {
+	case bytes.Count(period, []byte(":")) > 2: // a billing day with seconds, as in month:15T18:30:07
+		return time.Second
+	case bytes.Count(period, []byte(":")) == 2:
+		return time.Minute
 	case period[0] > '9': // of the calendar
 		return 15 * time.Minute
 	case bytes.HasSuffix(period, []byte("ms")):

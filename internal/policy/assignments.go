@@ -3,9 +3,7 @@ package policy
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/cellserver/cellserver/internal/rule/limitstate"
@@ -18,9 +16,9 @@ const (
 	PlanSubject   = "p" // the value is the plan's name
 	BlockSubject  = "b"
 	ExemptSubject = "e"
-	CycleSubject  = "c" // the value is day or day@zone; always lasting
-	limitSubject  = "l" // followed by policy:limit; the value is a rule as notation.Rule.Stored writes it
-	extraSubject  = "x" // followed by policy:limit; the value is in extra.go; never lasting
+	CycleSubject  = limitstate.CycleSubject // the value is as ParseCycle returns it; always lasting
+	limitSubject  = "l"                     // followed by policy:limit; the value is a rule as notation.Rule.Stored writes it
+	extraSubject  = "x"                     // followed by policy:limit; the value is in extra.go; never lasting
 )
 
 // Notes are kept among the assignments, but are the server's own, and nobody is shown them. They are
@@ -76,25 +74,6 @@ func Describe(subject []byte) (kind string, policy, limit []byte) {
 
 var kinds = map[string]string{PlanSubject: "plan", BlockSubject: "block", ExemptSubject: "exempt", CycleSubject: "cycle"}
 
-var errCycle = errors.New("want a day from 1 to 31 and perhaps a time zone, as in 15 or 15@Europe/Berlin")
-
-// ParseCycle reads a billing day, and returns it as it is stored. A zone stays even if it is UTC, since
-// it replaces the rule's.
-func ParseCycle(text string) (value string, err error) {
-	day, zone, hasZone := strings.Cut(text, "@")
-	if n, err := strconv.ParseUint(day, 10, 8); err != nil || len(day) > 2 || n < 1 || n > 31 || strings.ContainsAny(zone, " \t") {
-		return "", errCycle
-	}
-	rule, err := notation.Parse("1/month:" + text)
-	if err != nil {
-		return "", err
-	}
-	if value = strings.TrimLeft(day, "0"); hasZone {
-		value += "@" + rule.Calendar.Zone.String()
-	}
-	return value, nil
-}
-
 // Assignments are those of one identity that have not ended. Of two with one subject, the temporary
 // one comes first.
 type Assignments []limitstate.Assignment
@@ -135,7 +114,7 @@ func (as Assignments) WithoutNotes() Assignments { return slices.DeleteFunc(slic
 // Fit returns a copy with no more than an identity can have, and false if dropping notes does not suffice.
 // Those on refunds go first, since the others keep a top-up from being granted twice. Then the earliest end goes.
 func (as Assignments) Fit() (_ Assignments, fits bool) {
-	excess := max(0, len(as)-limitstate.MaxAssignments)
+	excess := max(0, limitstate.CountStored(as)-limitstate.MaxAssignments)
 	notes := slices.DeleteFunc(slices.Clone(as), func(a limitstate.Assignment) bool { return !IsNote(a) })
 	if excess > len(notes) {
 		return nil, false

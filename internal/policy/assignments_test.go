@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -51,6 +52,7 @@ func FuzzChoose(f *testing.F) {
 	f.Add([]byte(storedLife[4:]))
 	f.Add([]byte("\x00\x01c\x0231" + "\x01\x0axapi:month\x139223372036854775807"))
 	f.Add([]byte("\x00\x01c\x0a1@UTC log " + "\x01\x08xapi:log\x02-9" + "\x01\x0bxapi:minute\x011"))
+	f.Add([]byte("\x00\x01c\x0231" + "\x00\x01m\x0831T18:30" + "\x01\x0axapi:month\x015"))
 	set, err := Parse("file", lifeFile)
 	if err != nil {
 		f.Fatal(err)
@@ -83,7 +85,7 @@ func FuzzChoose(f *testing.F) {
 }
 
 func FuzzCycle(f *testing.F) {
-	for _, seed := range []string{"1", "05", "31@utc", "15@europe/berlin", "0", "32", "1@", "1 log", "1@UTC window", "1,0"} {
+	for _, seed := range []string{"1", "05", "31@utc", "15@europe/berlin", "0", "32", "1@", "1 log", "1@UTC window", "1,0", "1t00:00", "15T18:30:00@utc"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -91,7 +93,9 @@ func FuzzCycle(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again, err := ParseCycle(value); err != nil || again != value || !strings.EqualFold(value, strings.TrimLeft(text, "0")) {
+		short := strings.TrimLeft(strings.ToUpper(text), "0")
+		isAlike := strings.ToUpper(value) == regexp.MustCompile(`T00:00(:00)?(@|$)|(T..:..):00`).ReplaceAllString(short, "$2$3")
+		if again, err := ParseCycle(value); err != nil || again != value || !isAlike {
 			t.Fatalf("%q is stored as %q, which reads as %q, %v", text, value, again, err)
 		}
 	})

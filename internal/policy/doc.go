@@ -22,7 +22,8 @@
 //	cl:{acme}:api::r/time            a ticket's record, whose time is that of the last CL.RESET
 //
 // No name has the plan, and only a bucket's has the count, so usage survives a change of either. A
-// month on a cycle has the key that month:15 has. A zone has the name that the rule gives it, and the
+// month on a cycle has the key that month:15 has, or w/month:15T18:30:07 if the cycle has a time.
+// A zone has the name that the rule gives it, and the
 // server looks for usage under the zone's other names.
 //
 // An identity that is empty, long or has a closing brace cannot be a hash tag. Its keys get a tag that

@@ -170,7 +170,7 @@ func LimitOfShape(shape string) (limit gcra.Limit, ok bool) {
 	if kind := slices.Index(kindLetters[:], first); kind >= 0 {
 		shape = "0/" + period + " " + gcra.WindowKind(kind).String()
 	}
-	rule, err := notation.Parse(shape)
+	rule, err := notation.ParseInForce(shape)
 	limit = rule.Limit()
 	limit.SolePeriod = true
 	return limit, err == nil

@@ -22,8 +22,8 @@ func (l *Limit) appendReply(b []byte, rule notation.Rule) []byte {
 			fail = "closed"
 		}
 	}
-	text := rule.String()
-	if rule.Concurrent { // a client must know how often to renew
+	text := rule.AtMidnight().String() // nor can they read the time of a billing day
+	if rule.Concurrent {               // a client must know how often to renew
 		text += " lease " + notation.FormatDuration(l.Lease)
 	}
 	w := resp.Writer{Buf: append(b, ReplyHead...)}

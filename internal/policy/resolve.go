@@ -2,10 +2,8 @@ package policy
 
 import (
 	"strconv"
-	"strings"
 	"sync/atomic"
 
-	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/rule/notation"
 )
 
@@ -22,6 +20,7 @@ type Choice struct {
 type Resolver struct {
 	limits  []*Limit
 	derived map[derivation]*Limit // so that an assignment is not parsed for every call
+	timed   *timedLimits
 
 	UsedCalendar *atomic.Bool // unless nil, is set when Rule has parsed a rule that follows the calendar
 }
@@ -112,18 +111,6 @@ func (r *Resolver) put(c *Choice, l *Limit) {
 	}
 }
 
-// onCycle returns a limit, which may be nil, as a billing day makes it.
-func (r *Resolver) onCycle(c *Choice, l *Limit, cycle []byte) *Limit {
-	if l == nil || cycle == nil || l.Rule.Calendar == nil || l.Rule.Calendar.Period != gcra.Month || l.Rule.NamesDay {
-		return l
-	}
-	if moved := r.derive(l, CycleSubject, cycle, (*Limit).setCycle); moved != nil {
-		return moved
-	}
-	c.Unknown = true // as for a zone that this node lacks
-	return l
-}
-
 // Override returns the named limit with another rule. It keeps the options that it has among limits,
 // or else elsewhere in the policy. It returns nil if there is no such limit, or the rule is invalid
 // or of the other kind: a rate in place of requests in flight, or the reverse.
@@ -160,15 +147,6 @@ func (l *Limit) setRule(text string) bool {
 	rule, err := notation.ParseInPolicy(text)
 	l.Rule, l.IsOverride, l.LowestCount = rule, true, 1 // any other override may lie under it
 	return err == nil && rule.Concurrent == l.Concurrent
-}
-
-func (l *Limit) setCycle(cycle string) bool {
-	if zone := l.Rule.Calendar.Zone; zone != nil && !strings.Contains(cycle, "@") {
-		cycle += "@" + zone.String()
-	}
-	month, err := notation.Parse("1/month:" + cycle)
-	l.Rule.Calendar = month.Calendar
-	return err == nil
 }
 
 // setExtra stops at the largest count, which a plan that came after the extra can bring near.

@@ -92,11 +92,11 @@ func parseWindowKind(word []byte) (gcra.WindowKind, error) {
 }
 
 func parseCalendar(word []byte) (*gcra.Calendar, error) {
-	c, err := calendar.Parse(word)
+	c, err := calendar.ParseInRule(word)
 	switch err {
 	case calendar.ErrPeriod:
 		return nil, errNotInteger(word)
-	case calendar.ErrZone, calendar.ErrDay:
+	case calendar.ErrZone, calendar.ErrDay, calendar.ErrTimeInRule:
 		return nil, argv.ReplyError("ERR " + err.Error())
 	}
 	return c, nil

@@ -21,8 +21,8 @@ func Rule(rule notation.Rule) string {
 	}
 	if c := rule.Calendar; c != nil {
 		text := count + " per " + notation.Lower(c.Period.String())
-		if c.FirstDay > 1 {
-			text += fmt.Sprintf(" from day %d", c.FirstDay)
+		if c.FirstDay > 1 || c.FirstSecond > 0 {
+			text += " from day " + strings.Replace(string(c.AppendBeginning(nil)), "T", " at ", 1)
 		}
 		if c.Zone != nil && c.Zone != time.UTC {
 			text += " (" + c.Zone.String() + ")"

@@ -20,6 +20,9 @@ func Prefix(key []byte) []byte {
 	return key[:end]
 }
 
+// hasTimeOfDay reports whether a shape is that of a month such as w/month:15T18:30.
+func hasTimeOfDay(shape []byte) bool { return bytes.Count(shape, []byte(":")) > 1 }
+
 // Split takes apart the suffix of a counter, :policy:limit:shape, or of a ban, :policy:ban. For a ban,
 // limit and shape are nil. ok is false for any other suffix.
 func Split(suffix []byte) (policy, limit, shape []byte, ok bool) {

@@ -40,11 +40,12 @@ func (s *Suffixes) offer(key []byte) (isLeftOut bool) {
 		s.Confirm(key)
 		return false
 	}
-	policy, _, _, ok := Split(suffix)
+	policy, _, shape, ok := Split(suffix)
 	if !ok {
 		return false
 	}
-	if len(s.has) < MaxSuffixes && len(s.byPolicy[string(policy)]) < maxOffered {
+	// Hardly two callers' months begin at the same second, so such a suffix would only crowd out others.
+	if !hasTimeOfDay(shape) && len(s.has) < MaxSuffixes && len(s.byPolicy[string(policy)]) < maxOffered {
 		s.Add(string(suffix))
 		return false
 	}

@@ -107,13 +107,13 @@ func (p Policy) IsOff() bool {
 const nearlyUsed = 0.9
 
 func (l Limit) isNearlyUsed() bool {
-	rule, err := notation.ParseInPolicy(l.Rule)
+	rule, err := notation.ParseInForce(l.Rule)
 	isQuota := err == nil && rule.Window && rule.Kind == gcra.Fixed && l.Shadow == 0 && l.Limit > 0
 	return isQuota && float64(l.Used) >= nearlyUsed*float64(l.Limit)
 }
 
 func (l Limit) inWords() string {
-	rule, err := notation.ParseInPolicy(l.Rule)
+	rule, err := notation.ParseInForce(l.Rule)
 	if err != nil { // a node of a later version may know more rules
 		return l.Rule
 	}

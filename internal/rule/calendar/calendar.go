@@ -18,7 +18,10 @@ import (
 var (
 	ErrPeriod = errors.New("not a calendar period: DAY, WEEK, MONTH or YEAR")
 	ErrDay    = errors.New("the first day of a month must be from 1 to 31, as in MONTH:15")
+	ErrTime   = errors.New("the time of a billing day must be from 00:00 to 23:59:59, as in 15T18:30 or 15T18:30:07")
 	ErrZone   = errors.New("unknown time zone, want an IANA name such as Europe/Berlin")
+
+	ErrTimeInRule = errors.New("a rule's month begins at midnight: only a caller's billing day can have a time, as in CL.ASSIGN id CYCLE 15T18:30")
 )
 
 var shortestHours = [...]time.Duration{gcra.Day: 12, gcra.Week: 6 * 24, gcra.Month: 27 * 24, gcra.Year: 364 * 24}
@@ -65,6 +68,8 @@ func indexOf(word []byte) (int, error) {
 	switch {
 	case period != gcra.Month:
 		return 0, ErrPeriod
+	case err != nil && bytes.ContainsAny(digits, "Tt"):
+		return 0, ErrTimeInRule
 	case err != nil || len(digits) > 2 || day < 1 || day > lastDay:
 		return 0, ErrDay
 	case day == 1:
@@ -80,10 +85,10 @@ var (
 	loaded atomic.Pointer[map[string]*calendars] // by the zone's name; a published map never changes
 )
 
-// Parse reads PERIOD or PERIOD@Zone, where MONTH:15 is a month that begins on the 15th. The period may
-// be in any case. The caller must not change the Calendar. Parse takes no lock and allocates nothing,
-// except at the first use of a zone.
-func Parse(word []byte) (*gcra.Calendar, error) {
+// ParseInRule reads PERIOD or PERIOD@Zone, where MONTH:15 is a month that begins on the 15th. The period
+// may be in any case. The caller must not change the Calendar. ParseInRule takes no lock and allocates
+// nothing, except at the first use of a zone.
+func ParseInRule(word []byte) (*gcra.Calendar, error) {
 	name, zoneName, hasZone := bytes.Cut(word, []byte("@"))
 	period, err := indexOf(name)
 	if err != nil {

@@ -31,6 +31,25 @@ func TestParse(t *testing.T) {
 	}
 }
 
+func TestOnlyParseTakesTimeOfDay(t *testing.T) {
+	for word, want := range map[string]string{
+		"month:15T18:30": "MONTH:15T18:30", "month:1t00:00:07@Asia/Tokyo": "MONTH:1T00:00:07@Asia/Tokyo",
+		"MONTH:31T23:59:59": "MONTH:31T23:59:59", "month:15T00:00:00": "MONTH:15",
+	} {
+		if c, err := Parse([]byte(word)); err != nil || c.String() != want {
+			t.Errorf("Parse of %s: %v, %v; want %s", word, c, err, want)
+		}
+		if _, err := ParseInRule([]byte(word)); err != ErrTimeInRule {
+			t.Errorf("ParseInRule of %s: %v, want %v", word, err, ErrTimeInRule)
+		}
+	}
+	for _, clock := range []string{"", "18", "1830", "24:00", "18:60", "18:30:60", "18.30", "18:30.07", "+1:30", "1 :30", "18:30:07Z", "1::30"} {
+		if _, err := Parse([]byte("month:15T" + clock)); err != ErrTime {
+			t.Errorf("the time %q: %v, want %v", clock, err, ErrTime)
+		}
+	}
+}
+
 func TestParseOfKnownZoneAllocatesNothing(t *testing.T) {
 	word := []byte("month@America/Argentina/Buenos_Aires")
 	if n := testing.AllocsPerRun(10, func() { _, _ = Parse(word) }); n != 0 {

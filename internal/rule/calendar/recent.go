@@ -9,7 +9,7 @@ import (
 // recentWords is how many words a Recent holds: comparing with all of them is still quicker than Parse.
 const recentWords = 8
 
-// A Recent remembers what Parse has made of the last few words. The zero Recent is ready, and one
+// A Recent remembers what ParseInRule has made of the last few words. The zero Recent is ready, and one
 // goroutine may use it at a time.
 type Recent struct {
 	words     [recentWords][]byte
@@ -19,14 +19,14 @@ type Recent struct {
 	Used *atomic.Bool // unless nil, is set when Find has parsed a calendar
 }
 
-// Find returns the calendar that Parse does, or nil for an error. It does not keep word.
+// Find returns the calendar that ParseInRule does, or nil for an error. It does not keep word.
 func (r *Recent) Find(word []byte) *gcra.Calendar {
 	for i := range r.words {
 		if string(r.words[i]) == string(word) {
 			return r.calendars[i]
 		}
 	}
-	c, err := Parse(word)
+	c, err := ParseInRule(word)
 	if err != nil {
 		return nil
 	}

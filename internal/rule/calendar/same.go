@@ -25,7 +25,8 @@ func Same(a, b *gcra.Calendar) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	return a.Period == b.Period && max(a.FirstDay, 1) == max(b.FirstDay, 1) && SameZone(a.Zone, b.Zone)
+	beginAlike := max(a.FirstDay, 1) == max(b.FirstDay, 1) && a.FirstSecond == b.FirstSecond
+	return a.Period == b.Period && beginAlike && SameZone(a.Zone, b.Zone)
 }
 
 // SameZone reports whether the clocks of two zones have agreed since 1970, as those of Asia/Kolkata and

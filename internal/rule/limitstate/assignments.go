@@ -47,6 +47,7 @@ func DecodeAssignments(to []Assignment, value []byte, nowMillis int64) ([]Assign
 		return nil, ErrWrongType
 	}
 	var previous Assignment
+	first := len(to)
 	for n := 0; len(body) > 0; n++ {
 		end, size := binary.Uvarint(body)
 		if size <= 0 || end >= Lasting || n == MaxAssignments {
@@ -57,7 +58,9 @@ func DecodeAssignments(to []Assignment, value []byte, nowMillis int64) ([]Assign
 		if a.Value, body = cutText(body); a.Value == nil || n > 0 && compareAssignments(previous, a) >= 0 {
 			return nil, ErrWrongType
 		}
-		if previous = a; a.EndMillis > nowMillis {
+		if previous = a; string(a.Subject) == cycleTimeSubject {
+			joinCycle(to[first:], a.Value)
+		} else if a.EndMillis > nowMillis {
 			to = append(to, a)
 		}
 	}
@@ -72,13 +75,13 @@ func cutText(b []byte) (text, rest []byte) {
 	return b[1 : 1+int(b[0])], b[1+int(b[0]):]
 }
 
-// EncodeAssignments sorts 1 to MaxAssignments assignments, and returns them as a value, with the end
-// of the last one. No two may be of one subject, unless one is lasting and the other is not.
+// EncodeAssignments sorts assignments whose CountStored is 1 to MaxAssignments, and returns them as a value,
+// with the end of the last one. No two may be of one subject, unless one is lasting and the other is not.
 func EncodeAssignments(all []Assignment) (value []byte, endMillis int64) {
 	SortAssignments(all)
 	var c Change
 	c.begin(Assignments)
-	for _, a := range all {
+	for _, a := range splitCycle(all) {
 		c.Value = binary.AppendUvarint(c.Value, uint64(a.EndMillis%Lasting))
 		c.Value = append(append(c.Value, byte(len(a.Subject))), a.Subject...)
 		c.Value = append(append(c.Value, byte(len(a.Value))), a.Value...)

@@ -12,7 +12,7 @@
 //	LOG       kind 'L' | 1 to 2,000 times, oldest first: one for each token taken
 //	permits   kind 'P' | 1 to 1,000 of (deadline | XXH64 of the holder's id), soonest first
 //	assigned  kind 'A' | 1 to 64 of (end in ms, uvarint, 0 for none | subject | value), by subject;
-//	          subject and value each follow a byte with their length
+//	          subject and value each follow a byte with their length; cycle.go splits a billing day
 //	ticket    kind 'T' | time of the reservation | four lists, each after its length:
 //	          1 or more triples (XXH64 of the caller | policy | estimate),
 //	          holds (index of the triple | counter | tokens taken | ns for which they count),

@@ -3,7 +3,26 @@ package notation
 import (
 	"errors"
 	"fmt"
+	"strings"
+
+	"github.com/cellserver/cellserver/internal/rule/calendar"
 )
+
+// ParseInForce is ParseInPolicy for a rule that a server has written, as in CL.USAGE. A caller's
+// billing day can have given that a time of day.
+func ParseInForce(text string) (Rule, error) {
+	count, period, _ := strings.Cut(text, "/")
+	word, _, _ := strings.Cut(period, " ")
+	c, err := calendar.Parse([]byte(word))
+	if err != nil || c.FirstSecond == 0 {
+		return ParseInPolicy(text)
+	}
+	r, err := Parse(count + "/" + calendar.At(c, 0).String() + period[len(word):])
+	if err == nil {
+		r.Calendar, r.NamesDay = c, true
+	}
+	return r, err
+}
 
 // ParseInPolicy is Parse for a policy's limit, which can also be one on requests in flight, such as
 // 5 concurrent.

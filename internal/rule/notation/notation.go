@@ -80,7 +80,7 @@ func (r *Rule) setPeriod(text string, allowCapitalM bool) (err error) {
 			zone = "@" + zoneInItsCase(zone[1:])
 		}
 		r.Window, r.NamesDay = true, day != ""
-		if r.Calendar, err = calendar.Parse([]byte(name + day + zone)); err == calendar.ErrPeriod {
+		if r.Calendar, err = calendar.ParseInRule([]byte(name + day + zone)); err == calendar.ErrPeriod {
 			return errors.New("only a month can have a first day, as in month:15")
 		}
 		return err

@@ -126,7 +126,7 @@ func (r Rule) String() string {
 
 // Stored returns a text from which Parse makes the same Rule. Unlike String, it keeps month:1.
 func (r Rule) Stored() string {
-	if r.NamesDay && r.Calendar.FirstDay <= 1 {
+	if r.NamesDay && r.Calendar.FirstDay <= 1 && r.Calendar.FirstSecond == 0 {
 		return strings.Replace(r.String(), "/month", "/month:1", 1)
 	}
 	return r.String()
@@ -138,6 +138,14 @@ func (r Rule) PeriodString() string {
 		return FormatDuration(r.Period)
 	}
 	name := r.Calendar.String()
-	period, _, _ := strings.Cut(name, "@")
+	period := r.Calendar.Period.String()
 	return Lower(period) + name[len(period):]
+}
+
+// AtMidnight returns the rule without the time of a billing day, so that Parse can read its text.
+func (r Rule) AtMidnight() Rule {
+	if c := r.Calendar; c != nil && c.FirstSecond > 0 {
+		r.Calendar = calendar.At(c, 0)
+	}
+	return r
 }

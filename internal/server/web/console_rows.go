@@ -129,7 +129,7 @@ func rowOf(id string, r result) customerRow {
 		add("banned", policy["ban_ends_in_ms"] != nil)
 		for _, limit := range toObjects(policy, "limits") {
 			name := textOf(policy, "policy") + " " + textOf(limit, "name")
-			rule, err := notation.ParseInPolicy(textOf(limit, "rule"))
+			rule, err := notation.ParseInForce(textOf(limit, "rule"))
 			row.Limits = append(row.Limits, rowLimit{name, limit["used"], limit["limit"], err == nil && isFixedWindow(rule)})
 		}
 	}

@@ -26,6 +26,7 @@ func parseRule(text string) (notation.Rule, error) {
 
 // doubled returns a rule with twice the count and burst as text, or the rule itself if that is too much.
 func doubled(rule notation.Rule) string {
+	rule = rule.AtMidnight() // an override cannot have the time of a billing day
 	twice := rule
 	twice.Count, twice.Burst = 2*rule.Count, 2*rule.Burst
 	if _, err := notation.ParseInPolicy(twice.Stored()); err != nil {

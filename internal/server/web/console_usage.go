@@ -39,7 +39,7 @@ func describeUsage(id string, reply any, now time.Time) object {
 // describeRule adds what follows from the rule in a field.
 func describeRule(o object, field string, now time.Time) {
 	text, _ := o[field].(string)
-	rule, err := notation.ParseInPolicy(text)
+	rule, err := notation.ParseInForce(text)
 	if err != nil { // a node of a later version may know more rules
 		o["text"] = text
 		return

@@ -138,7 +138,7 @@ func (s *shape) setPeriod(lim *Limit, defaultZone *time.Location) (err error) {
 	case lim.Algorithm != limiter.Window:
 		return fmt.Errorf("calendar is for a window; give %s a period, such as 1d or 30d", algorithmNames[lim.Algorithm])
 	}
-	c, err := calendar.Parse([]byte(s.calendar))
+	c, err := calendar.ParseInRule([]byte(s.calendar))
 	if err != nil || strings.Contains(s.calendar, "@") {
 		return fmt.Errorf("calendar must be day, week, month, year or month:1 to month:31, not %.60q; zone sets its time zone", s.calendar)
 	}

@@ -122,8 +122,8 @@ func (v variant) hasUsageOf(other variant) bool {
 }
 
 func shareCounter(l, other verdict.Limit) bool {
-	a, errA := notation.ParseInPolicy(l.Rule)
-	b, errB := notation.ParseInPolicy(other.Rule)
+	a, errA := notation.ParseInForce(l.Rule)
+	b, errB := notation.ParseInForce(other.Rule)
 	return l.Name == other.Name && (errA != nil || errB != nil || policy.SameCounter(&policy.Limit{Rule: a}, &policy.Limit{Rule: b}))
 }
 

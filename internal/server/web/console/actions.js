@@ -125,7 +125,8 @@ export const erase = (customer) => openChange(customer, ({ id }) => ({
 }));
 
 export const changeBillingDay = (customer) => openChange(customer, ({ id, cycle }) => {
-  const [present, presentZone = ""] = cycle?.split("@") ?? [];
+  const [beginning, presentZone = ""] = cycle?.split("@") ?? [];
+  const [present, presentTime = ""] = beginning?.split("T") ?? [];
   const days = Array.from({ length: 31 }, (_, i) => String(i + 1));
   return {
     title: ["Change the billing day of ", name(id)],
@@ -133,15 +134,20 @@ export const changeBillingDay = (customer) => openChange(customer, ({ id, cycle 
       text("Monthly limits begin on this day, unless they name their own. A month that is too short begins on its last day."),
       el("label", {}, "Day of the month", el("select", { id: "day", name: "day" }, el("option", { value: "" }, "None"),
         days.map((day) => el("option", { selected: day === present && "" }, day)))),
+      el("label", {}, "Time of day", el("input", {
+        id: "time", name: "time", value: presentTime, placeholder: "00:00:00", autocomplete: "off", spellcheck: "false",
+      })),
       el("label", {}, "Time zone", el("input", {
         id: "zone", name: "zone", value: presentZone, list: "zones", placeholder: "That of each limit", autocomplete: "off", spellcheck: "false",
       })),
       el("datalist", { id: "zones" }, Intl.supportedValuesOf("timeZone").map((value) => el("option", { value }))),
     ],
     verb: "Change billing day",
-    commands({ day, zone }) {
+    commands({ day, time, zone }) {
+      if (!day && time.trim() && time !== presentTime) throw new Error("A time needs a day.");
       if (!day && zone.trim() && zone !== presentZone) throw new Error("A time zone needs a day.");
-      return [day ? ["CL.ASSIGN", "CYCLE", zone.trim() ? `${day}@${zone.trim()}` : day] : ["CL.UNASSIGN", "CYCLE"]];
+      const begins = time.trim() ? `${day}T${time.trim()}` : day;
+      return [day ? ["CL.ASSIGN", "CYCLE", zone.trim() ? `${begins}@${zone.trim()}` : begins] : ["CL.UNASSIGN", "CYCLE"]];
     },
     done: ({ day }) => [name(id), day ? ` has the billing day ${day}.` : " has no billing day."],
   };

@@ -40,7 +40,7 @@ export const until = ({ ends_at, ends_in_ms }) => `until ${moment(ends_at * 1000
 // verdictLine joins a line of the server's verdict, in which a number is a date.
 export const verdictLine = (parts) => parts.map((part) => (typeof part === "number" ? moment(part) : part)).join("");
 
-export const billingDay = (cycle) => "Billing day " + cycle.replace(/@(.*)/, " ($1)");
+export const billingDay = (cycle) => "Billing day " + cycle.replace(/^(\d+)T/, "$1 at ").replace(/@(.*)/, " ($1)");
 
 export const assignmentEnd = (a) => (a.ends_at === null ? "with no end" : until(a));
 
