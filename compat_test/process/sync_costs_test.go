@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
@@ -30,9 +31,31 @@ func TestSyncSaysWhatItCosts(t *testing.T) {
 	const export = "Nr,Customer ID,tier,billing_cycle_anchor,timezone\n7,acme,team,2026-01-15T23:30:00Z,Europe/Berlin\n"
 	run.With("--max-changes", "0").Want(t, export, 1, "allows 0")
 	run.With("--max-changes", "1").Want(t, export, 0, `columns used: "Customer ID" as the id, `, `columns ignored: "Nr"`)
-	wantRule(t, n, "acme", "30/month:16@Europe/Berlin")
+	wantCycle(t, n, "acme", "15T23:30@UTC")
+	run.Want(t, export, 0, "0 changed")
 	run.With("--column", "id=Nr", "--column", "zone=").Want(t, export, 0, "1 changed")
 	wantRule(t, n, "7", "30/month:15")
+}
+
+func wantCycle(t *testing.T, n *harness.StoreNode, id, cycle string) {
+	t.Helper()
+	if got := n.Do(t, "CL.USAGE", id); !strings.Contains(got, cycle) {
+		t.Errorf("%s has %s, want the billing day %s", id, got, cycle)
+	}
+}
+
+// TestSyncGivesNoSecondMonth has a month that began an hour ago, and an anchor that is a second later.
+func TestSyncGivesNoSecondMonth(t *testing.T) {
+	t.Parallel()
+	n := harness.StartSingleStore(t, withPlans(t)...)[0]
+	began := time.Now().UTC().Add(-time.Hour).Truncate(time.Minute).Add(time.Second)
+	cycle := began.Format("2T15:04:05@UTC")
+	n.Do(t, "CL.ASSIGN", "acme", "CYCLE", cycle)
+	export := fmt.Sprintf("id,plan,cycle\nacme,pro,%d\n", began.Add(time.Second).Unix())
+	run := harness.SyncRun{URL: n.URL()}
+	run.Want(t, export, 0, `warning: "acme": the billing day stays for now`, "1 changed")
+	run.Want(t, export, 0, `warning: "acme": the billing day stays for now`, "0 changed")
+	wantCycle(t, n, "acme", cycle)
 }
 
 // TestSyncForetellsSuspension compares the sync's count with what the server then does.

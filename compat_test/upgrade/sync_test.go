@@ -52,3 +52,14 @@ func TestSyncReadsFilesAsBefore(t *testing.T) {
 		}
 	}
 }
+
+func TestSyncOfATimeToTheLastRelease(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	old := startBinary(t, oldrelease.Server(t, oldrelease.Last), dirWithPolicies(t, monthPolicy), policyArgs)
+	var out strings.Builder
+	err := syncTo(old, &out, &out).Run(strings.NewReader("id,plan,cycle\na,pro,1768501807\nb,pro,15\n"))
+	if err == nil || !strings.Contains(out.String(), `"a" was refused: a billing day with a time needs release 1.1.0`) {
+		t.Errorf("got %v and %s, want an error that names the release", err, &out)
+	}
+}

@@ -8,11 +8,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/rule/calendar"
 )
 
-// billingDay allows the decimals that a column of numbers may have.
-var billingDay = regexp.MustCompile(`^0?([1-9]|[12]\d|3[01])(?:[.,]00?)?$`)
+// billingDay allows the decimals that a column of numbers may have, or a time as CL.ASSIGN takes it.
+var billingDay = regexp.MustCompile(`^0?([1-9]|[12]\d|3[01])(?:[.,]00?|([Tt][\d:]+))?$`)
 
 // parseCycle returns a billing day as the server spells it. zoneCell is that of the zone's column, if
 // any. mayBeLater says that the day is from a date which ends a short month, and so fits later days too.
@@ -38,25 +40,47 @@ func parseCycle(cell, zoneCell string) (cycle string, mayBeLater bool, err error
 		zone, cycle = cmp.Or(month.Zone, time.UTC), "@"+zoneName
 	}
 	if day := billingDay.FindStringSubmatch(when); day != nil {
-		return day[1] + cycle, false, nil
+		beginning, err := policy.ParseCycle(day[1] + day[2])
+		if err != nil {
+			return "", false, fmt.Errorf("the cycle %s is invalid: %w", quote(cell), err)
+		}
+		return beginning + cycle, false, nil
 	}
-	date, err := parseDate(when, zone)
-	if err != nil {
+	date, isMoment, err := parseDate(when)
+	switch {
+	case err != nil:
 		return "", false, fmt.Errorf("the cycle %s %w", quote(cell), err)
+	case !isMoment:
+	case hasZone, zone != nil && secondOfDay(date.In(zone)) == 0:
+		date = date.In(zone)
+	case zone == nil && secondOfDay(date) == 0: // a date that was stored as a timestamp
+	default:
+		// Billing systems renew at a fixed time in UTC. In the customer's zone, that time moves with daylight
+		// saving time, and may fall on a day that short months treat differently.
+		date, cycle = date.UTC(), "@UTC"
 	}
 	year, month, day := date.Date()
 	daysInMonth := time.Date(year, month+1, 0, 0, 0, 0, 0, time.UTC).Day()
-	return strconv.Itoa(day) + cycle, day == daysInMonth && day < 31, nil
+	beginning := (&gcra.Calendar{FirstDay: day, FirstSecond: secondOfDay(date)}).AppendBeginning(nil)
+	return string(beginning) + cycle, day == daysInMonth && day < 31, nil
 }
+
+func secondOfDay(t time.Time) int { return (t.Hour()*60+t.Minute())*60 + t.Second() }
 
 // withLaterDay returns a cycle with the day of another, which may be empty, if that day is later.
 func withLaterDay(cycle, other string) string {
-	dayOf := func(cycle string) (day int, zone string) {
-		digits, _, _ := strings.Cut(cycle, "@")
-		day, _ = strconv.Atoi(digits)
-		return day, cycle[len(digits):]
+	dayOf := func(cycle string) (day int, timeAndZone string) {
+		timeAndZone = strings.TrimLeft(cycle, "0123456789")
+		day, _ = strconv.Atoi(strings.TrimSuffix(cycle, timeAndZone))
+		return day, timeAndZone
 	}
-	day, zone := dayOf(cycle)
+	day, timeAndZone := dayOf(cycle)
 	otherDay, _ := dayOf(other)
-	return strconv.Itoa(max(day, otherDay)) + zone
+	return strconv.Itoa(max(day, otherDay)) + timeAndZone
+}
+
+// hasTime reports whether a cycle has a time of day.
+func hasTime(cycle string) bool {
+	beginning, _, _ := strings.Cut(cycle, "@")
+	return strings.Contains(beginning, "T")
 }

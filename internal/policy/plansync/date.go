@@ -10,7 +10,7 @@ import (
 
 var (
 	// timestamp splits off a time and an offset, as ISO 8601, databases and spreadsheets write them.
-	timestamp = regexp.MustCompile(`^(.+?)(?:(?:T|,? )(\d\d?:\d\d)(?::[0-5]\d(?:[.,]\d+)?)?(?: ?([AP]M))? ?(?:(Z|UTC|GMT)|([-+]\d\d):?(\d\d)?)?)?$`)
+	timestamp = regexp.MustCompile(`^(.+?)(?:(?:T|,? )(\d\d?:\d\d)(?::([0-5]\d)(?:[.,]\d+)?)?(?: ?([AP]M))? ?(?:(Z|UTC|GMT)|([-+]\d\d):?(\d\d)?)?)?$`)
 	// unixTime matches seconds or milliseconds from 2001 to 2033. Later ones look like 2026030412.
 	unixTime = regexp.MustCompile(`^(1\d{9})(\d{3})?(\.\d+)?$`)
 
@@ -26,34 +26,32 @@ var dateLayouts = []string{
 	"2/1/2006", "1/2/2006", "2-1-2006", "1-2-2006",
 }
 
-// parseDate converts a Unix time, or a timestamp that has an offset, to a zone, unless that is nil. Any
-// other date stays as it is written. An error continues a sentence about the text.
-func parseDate(text string, zone *time.Location) (time.Time, error) {
+// parseDate reads a date and its time, to the second. isMoment says that the text is a Unix time or has an
+// offset, and the result then has that offset. An error continues a sentence about the text.
+func parseDate(text string) (date time.Time, isMoment bool, err error) {
 	if unix := unixTime.FindStringSubmatch(text); unix != nil {
 		seconds, _ := strconv.ParseInt(unix[1], 10, 64)
-		return time.Unix(seconds, 0).In(cmp.Or(zone, time.UTC)), nil
+		return time.Unix(seconds, 0).UTC(), true, nil
 	}
 	parts := timestamp.FindStringSubmatch(text)
 	if parts == nil {
-		return time.Time{}, errNoDate
+		return date, false, errNoDate
 	}
 	day, err := parseDay(parts[1])
 	if err != nil {
-		return day, err
+		return date, false, err
 	}
-	clock, half, utc, hours, minutes := parts[2], parts[3], parts[4], parts[5], parts[6]
-	layout := "2006-01-02 15:04 -0700"
+	clock, half := cmp.Or(parts[2], "00:00")+":"+cmp.Or(parts[3], "00"), parts[4]
+	utc, hours, minutes := parts[5], parts[6], parts[7]
+	layout := "2006-01-02 15:04:05 -0700"
 	if half != "" {
-		layout = "2006-01-02 3:04PM -0700"
+		layout = "2006-01-02 3:04:05PM -0700"
 	}
-	date, err := time.Parse(layout, day.Format("2006-01-02 ")+cmp.Or(clock, "00:00")+half+" "+cmp.Or(hours, "+00")+cmp.Or(minutes, "00"))
+	date, err = time.Parse(layout, day.Format("2006-01-02 ")+clock+half+" "+cmp.Or(hours, "+00")+cmp.Or(minutes, "00"))
 	if err != nil {
-		return date, errNoDate
+		return date, false, errNoDate
 	}
-	if zone != nil && utc+hours != "" {
-		date = date.In(zone)
-	}
-	return date, nil
+	return date, utc+hours != "", nil
 }
 
 // parseDay reads a date that has only one meaning.

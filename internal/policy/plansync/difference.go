@@ -17,14 +17,14 @@ type difference struct {
 	changes []change
 }
 
-// A differenceList keeps only what each customer has. The changes and their costs follow from that,
+// A differenceList keeps only what each customer has, and whether its cycle must wait. The changes and their costs follow from that,
 // and would take several times the memory.
 type differenceList struct{ records recordList }
 
 const fieldsOfAssignment = 6
 
-func (d *differenceList) add(c customer, has []assignment) {
-	fields := make([]string, 0, len(has)*fieldsOfAssignment)
+func (d *differenceList) add(c customer, has []assignment, cycleWaits bool) {
+	fields := append(make([]string, 0, 1+len(has)*fieldsOfAssignment), packBool(cycleWaits))
 	for _, a := range has {
 		fields = append(fields, a.kind, a.policy, a.limit, a.value, packBool(a.isTemporary), packBool(a.isActive))
 	}
@@ -36,10 +36,14 @@ func (d *differenceList) all(l list) iter.Seq[difference] {
 	return func(yield func(difference) bool) {
 		for _, r := range d.records.all() {
 			var has []assignment
-			for f := range slices.Chunk(r.fields, fieldsOfAssignment) {
+			for f := range slices.Chunk(r.fields[1:], fieldsOfAssignment) {
 				has = append(has, assignment{f[0], f[1], f[2], f[3], f[4] != "", f[5] != ""})
 			}
-			if changes, _ := l.changesFor(l.at(r.number), has); !yield(difference{has, changes}) {
+			changes, _ := l.changesFor(l.at(r.number), has)
+			if cycleWaits := r.fields[0] != ""; cycleWaits {
+				changes = withoutCycle(changes)
+			}
+			if !yield(difference{has, changes}) {
 				return
 			}
 		}

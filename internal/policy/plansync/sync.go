@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/redis/rueidis"
 )
@@ -89,7 +90,7 @@ func (r *run) refuse(c customer, reason string) {
 }
 
 func (s Sync) apply(r *run) error {
-	if err := r.compare(); err != nil {
+	if err := r.compare(time.Now()); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	downgrades := s.printDifferences(r)
@@ -157,7 +158,8 @@ func (s Sync) printDifferences(r *run) (downgrades int) {
 }
 
 // compare reads every customer, and changes none.
-func (r *run) compare() error {
+func (r *run) compare(now time.Time) error {
+	later := postponer{file: r.target.file, now: now}
 	return pipeline(r.target, r.list.all(), r.target.usage, func(c customer, reply rueidis.RedisResult) error {
 		usage, err := reply.AsMap()
 		if err != nil {
@@ -166,11 +168,15 @@ func (r *run) compare() error {
 		}
 		has := assignmentsIn(usage)
 		changes, warnings := r.list.changesFor(c, has)
+		cycleWaits := later.mustWait(has, changes)
+		if cycleWaits {
+			changes, warnings = withoutCycle(changes), append(warnings, warnPostponed)
+		}
 		for _, warning := range warnings {
 			r.warnings.add(warning, c)
 		}
-		if changes != nil {
-			r.differences.add(c, has)
+		if len(changes) > 0 {
+			r.differences.add(c, has, cycleWaits)
 			r.commands += len(changes)
 		}
 		if slices.ContainsFunc(changes, func(c change) bool { return len(c.to) > len(c.from) }) {
@@ -188,6 +194,8 @@ func (r *run) send() error {
 			accepted++
 		case general(err) != nil:
 			return general(err)
+		case c.kind == cycleColumn && hasTime(c.to) && strings.Contains(err.Error(), "want a day"):
+			r.refuse(c.customer, "a billing day with a time needs release 1.1.0 of the server: upgrade it, and sync again")
 		default:
 			r.refuse(c.customer, c.kind+": "+err.Error())
 		}
