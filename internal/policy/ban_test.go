@@ -7,7 +7,7 @@ import (
 
 // No other warning may hide that a plan drops a ban, or push it out of the server log.
 func TestPlanThatDropsABan(t *testing.T) {
-	const start = "api:pro extra 1/1m\napi minute 1/1m\nlogin tries 5/15m log ban 1h\nlogin:pro tries "
+	const start = "api:pro extra 1/1m\napi rounded 600M/1s\nlogin tries 5/15m log ban 1h\nlogin:pro tries "
 	const dropped = "f:4: the plan pro has no ban, unlike the limit that it replaces"
 	const withRemedy = dropped + ": to keep it, add ban 1h to this line"
 	for rule, want := range map[string]string{
