@@ -97,6 +97,7 @@ func TestChangesForARow(t *testing.T) {
 		{"id,cycle\na,2026-04-30@Asia/Tokyo\n", "cycle=31@UTC", "cycle 31@UTC>31@Asia/Tokyo", ""},
 		{"id,cycle\na,2026-02-28T18:30Z\n", "cycle=31T18:30@UTC", "", ""},
 		{"id,cycle\na,2026-02-28T18:30Z\n", "cycle=31", "cycle 31>31T18:30@UTC", ""},
+		{"id,cycle\na,2026-02-28T18:30Z\n", "cycle=28", "cycle 28>28T18:30@UTC", ""},
 		{"id,cycle\na,2026-04-30\n", "cycle=29", "cycle 29>30", warnShortMonth},
 		{"id,cycle\na,2026-02-28\n", "", "cycle >28", warnShortMonth},
 		{"id,cycle\na,2026-03-28\n", "cycle=31", "cycle 31>28", ""},

@@ -67,16 +67,11 @@ func parseCycle(cell, zoneCell string) (cycle string, mayBeLater bool, err error
 
 func secondOfDay(t time.Time) int { return (t.Hour()*60+t.Minute())*60 + t.Second() }
 
-// withLaterDay returns a cycle with the day of another, which may be empty, if that day is later.
-func withLaterDay(cycle, other string) string {
-	dayOf := func(cycle string) (day int, timeAndZone string) {
-		timeAndZone = strings.TrimLeft(cycle, "0123456789")
-		day, _ = strconv.Atoi(strings.TrimSuffix(cycle, timeAndZone))
-		return day, timeAndZone
-	}
-	day, timeAndZone := dayOf(cycle)
-	otherDay, _ := dayOf(other)
-	return strconv.Itoa(max(day, otherDay)) + timeAndZone
+// cutDay returns the day 0 for an empty cycle.
+func cutDay(cycle string) (day int, timeAndZone string) {
+	timeAndZone = strings.TrimLeft(cycle, "0123456789")
+	day, _ = strconv.Atoi(strings.TrimSuffix(cycle, timeAndZone))
+	return day, timeAndZone
 }
 
 // hasTime reports whether a cycle has a time of day.

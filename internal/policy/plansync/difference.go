@@ -3,6 +3,7 @@ package plansync
 import (
 	"iter"
 	"slices"
+	"strconv"
 )
 
 // A change is a lasting assignment that the file has otherwise than the server.
@@ -80,7 +81,10 @@ func (l list) changesFor(c customer, has []assignment) (changes []change, warnin
 		isTemporaryNow := to != "" && to == temporary(has, kind)
 		switch {
 		case kind == cycleColumn && c.dayMayBeLater:
-			if to = withLaterDay(to, from); to == c.values[i] {
+			day, timeAndZone := cutDay(to)
+			if storedDay, _ := cutDay(from); storedDay >= day {
+				to = strconv.Itoa(storedDay) + timeAndZone
+			} else {
 				warning = warnShortMonth
 			}
 		case kind == cycleColumn || to == "":
