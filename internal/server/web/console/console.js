@@ -3,6 +3,7 @@ import { setAddress } from "./address.js";
 import { refreshDifferences } from "./differences.js";
 import { $ } from "./dom.js";
 import { forgetList } from "./list.js";
+import "./presses.js";
 import { forgetRanking, refreshRanking } from "./ranking.js";
 import { refreshReload } from "./reload.js";
 import { followAddress, forgetSearch, prepareSearch, refreshSearch, repeatSearch } from "./search.js";

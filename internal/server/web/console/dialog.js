@@ -35,8 +35,7 @@ export function openDialog(content) {
   const error = el("p", { id: "dialog-error", class: "bad", role: "alert" });
   const outlook = el("div", { id: "dialog-preview", role: "status" });
   const cancel = button("", () => dialog.close(), { id: "cancel", autofocus: content.isDestructive ? "" : false });
-  // The second half of a double click would confirm what the first has just brought up.
-  const confirm = el("button", { id: "confirm", onclick: (event) => event.detail < 2 });
+  const confirm = el("button", { id: "confirm" });
   const form = el("form", {}, heading, notice, body, outlook, error, el("div", { class: "buttons" }, cancel, confirm));
   const dialog = el("dialog", { "aria-labelledby": "dialog-title", "aria-describedby": "dialog-body" }, form);
   const values = () => Object.fromEntries(new FormData(form));

@@ -22,13 +22,10 @@ export function forgetList() {
   render();
 }
 
-// run does some work, or stops it if it is running. The work returns a function that shows its result, which
+// run does some work, unless some is running. The work returns a function that shows its result, which
 // is not called if the list has been forgotten meanwhile.
 async function run(kind, work) {
-  if (job) {
-    job.isStopped = true;
-    return;
-  }
+  if (job) return;
   const mine = (job = { kind, isStopped: false });
   mine.report = (text, share) => {
     Object.assign(mine, { text, share });
@@ -122,12 +119,12 @@ async function turnTo(page) {
 }
 
 function render() {
-  show($("list-button"), job?.kind === "search" ? "Stop" : "List");
-  $("list-progress").hidden = !job;
+  if (!job && document.activeElement === $("list-stop")) $("list-button").focus(); // or the focus would go with the button
+  $("list-job").hidden = !job;
   if (job?.share === undefined) $("list-progress").removeAttribute("value");
   else $("list-progress").value = job.share;
   const total = list?.entries.length, isIncomplete = list?.gaps.length > 0;
-  const found = total === 0 ? "Nobody was found." : `${isIncomplete ? "At least " : ""}${plural(total ?? 0, "customer")}.`;
+  const found = total === 0 ? !isIncomplete && "Nobody was found." : `${isIncomplete ? "At least " : ""}${plural(total ?? 0, "customer")}.`;
   show($("list-note"),
     isIncomplete && el("div", { class: "banner warn" }, el("b", {}, "This list is incomplete"), list.gaps.map((gap) => el("p", {}, gap))),
     job ? el("p", {}, job.text) : note ?? (list && el("p", {}, found)));
@@ -136,7 +133,6 @@ function render() {
   if (!total) return;
   const first = list.page * pageSize;
   show($("list-place"), `${exact(first + 1)}–${exact(Math.min(total, first + pageSize))} of ${exact(total)}`);
-  show($("list-download"), job?.kind === "download" ? "Stop" : "Download CSV");
   $("list-pager").hidden = total <= pageSize;
   // A disabled button would lose the focus.
   $("list-previous").ariaDisabled = first === 0;
@@ -173,6 +169,7 @@ onSubmit($("list-form"), () => {
   run("search", search);
 });
 $("list-form").addEventListener("input", forgetList);
+$("list-stop").addEventListener("click", () => job && (job.isStopped = true));
 $("list-previous").addEventListener("click", () => turnTo(list.page - 1));
 $("list-next").addEventListener("click", () => turnTo(list.page + 1));
 $("list-download").addEventListener("click", () => run("download", download));

@@ -18,8 +18,10 @@ export function plot(svg, points, lines, write, least = 0) {
     element("line", { class: "axis", x1: left, x2: width, y1: y(most), y2: y(most) }),
     text(left - 6, y(most) + 4, "end", write(most)),
     text(left - 6, y(least) + 4, "end", least ? write(least) : "0"),
-    text(left, height - 3, "start", "5 min ago"),
-    text(width, height - 3, "end", "now"),
+    text(left, height - 3, "start", "5 min ago", "when-fresh"),
+    text(width, height - 3, "end", "now", "when-fresh"),
+    text(left, height - 3, "start", clock(now - spanMs), "when-old"),
+    text(width, height - 3, "end", clock(now), "when-old"),
   ];
   for (const [style, field] of Object.entries(lines)) {
     let path = "", isDrawing = false;
@@ -46,8 +48,10 @@ function element(name, attributes) {
   return made;
 }
 
-function text(x, y, anchor, words) {
-  const made = element("text", { x, y, "text-anchor": anchor });
+const clock = (ms) => new Date(ms).toLocaleTimeString("en-GB");
+
+function text(x, y, anchor, words, style = "") {
+  const made = element("text", { x, y, "text-anchor": anchor, class: style });
   made.textContent = words;
   return made;
 }

@@ -13,6 +13,7 @@ const reasons = { block: ["Blocked", "bad"], ban: ["Banned", "bad"], shadow: ["S
 let keys; // of { name, db, score, inexact, customer, hashed, limit, reason }; undefined until they have come
 let skipped; // the databases that the user may not select, if any
 let failure;
+let isPointedAt = false; // unlike :hover, this ends when a finger is lifted
 let requests = 0; // only the answer to the latest request is shown
 
 export function forgetRanking() {
@@ -27,9 +28,13 @@ export async function refreshRanking() {
   const answer = await post("ranking", { By: $("ranking").value }, "CL.TOP").catch((error) => ({ error }));
   if (mine !== requests) return;
   [keys, skipped, failure] = [answer.keys ?? [], answer.skipped, answer.error];
-  // A row must not turn into another just as it is chosen.
-  if (failure || !$("top").matches(":hover, :focus-within")) render();
+  if (failure || !isPaused()) render();
 }
+
+// A row must not turn into another just as it is chosen.
+const isPaused = () => isPointedAt || $("top").contains(document.activeElement);
+
+const showPause = () => $("top-table").classList.toggle("is-paused", isPaused());
 
 function render() {
   const wanted = $("search").value;
@@ -38,6 +43,7 @@ function render() {
   show($("top-unit"), units[$("ranking").value]);
   show($("top"), matches.slice(0, shown).map((key) => row([label(key), key.db > 0 && el("small", { class: "state" }, ` database ${key.db}`)], number(key.score))));
   $("top-table").hidden = matches.length === 0;
+  showPause(); // the row that had the focus may have gone
   show($("top-note"), keys && matches.length === 0 && whyEmpty(wanted),
     skipped && el("p", {}, `This list lacks database ${skipped.join(", ")}. That needs the permission +select.`));
 }
@@ -66,6 +72,14 @@ function label(key) {
   return [open(key.name, "key")];
 }
 
+// When a pause ends, new rows wait for the next refresh, because the click of a tap comes after the finger has left.
+for (const kind of ["pointerenter", "pointerleave"]) {
+  $("top").addEventListener(kind, () => {
+    isPointedAt = kind === "pointerenter";
+    showPause();
+  });
+}
+for (const kind of ["focusin", "focusout"]) $("top").addEventListener(kind, showPause);
 onSubmit($("top-form"), refreshRanking);
 document.addEventListener("policieschange", render);
 $("search").addEventListener("input", render);

@@ -3,6 +3,7 @@ import { get } from "./api.js";
 import { showCluster } from "./cluster.js";
 import { $, el, row, show, showFacts } from "./dom.js";
 import { bytes, duration, exact, number, plural, wait } from "./format.js";
+import { Source } from "./freshness.js";
 import { parse, Sample } from "./metrics.js";
 
 // server.master is the address of the master if changes must be made there. In a cluster they get
@@ -10,12 +11,13 @@ import { parse, Sample } from "./metrics.js";
 // server.hasDatabases tells whether another database than 0 is in use.
 export const server = { master: "", differingNodes: 0, reloadFailed: false, hasPolicies: false, hasDatabases: false };
 
+const source = new Source();
 let last; // the sample before
 let lastDigest; // of the policy file
 
 export async function refreshServer() {
   try {
-    const m = new Sample(performance.now() / 1000, parse(await get("metrics")), last);
+    const m = new Sample(performance.now() / 1000, parse(await source.watch(get("metrics"))), last);
     last = m;
     document.body.classList.remove("signed-out");
     server.master = m.has("cellserver_cluster_ok") ? "" : m.all("cellserver_master_link_up")[0]?.labels.master ?? "";

@@ -2,13 +2,15 @@
 import { get } from "./api.js";
 import { $, show } from "./dom.js";
 import { bytes, duration, exact, number } from "./format.js";
+import { Source } from "./freshness.js";
 import { plot } from "./plot.js";
 
+const source = new Source();
 let points = [];
 
 export async function refreshTraffic() {
   try {
-    points = JSON.parse(await get("history"));
+    points = JSON.parse(await source.watch(get("history")));
   } catch {
     return; // the header says why
   }
@@ -21,7 +23,7 @@ function render() {
   show($("allowed"), number(now.allowed_calls));
   show($("refused"), number(now.refused_calls));
   show($("latency"), now.call !== null && duration(now.call));
-  show($("latency-text"), now.call === null ? "no calls just now" : "or less for 99 % of calls");
+  show($("latency-text"), now.call === null ? "no calls" : "or less for 99 % of calls");
   show($("keys"), exact(now.keys));
   show($("memory"), bytes(now.memory));
   plot($("plot-calls"), points, { first: "allowed_calls", second: "refused_calls" }, number);

@@ -94,8 +94,9 @@ func TestConsoleListsOverACluster(t *testing.T) {
 	p.enter("list-percent", "86")
 	p.list("USED", "Nobody was found.")
 
-	p.Eval(`[1, 2].forEach(() => document.getElementById("list-button").click())`) // List, and Stop
+	p.Eval(`["list-button", "list-stop"].forEach((id) => document.getElementById(id).click())`)
 	p.shows("list-note", "This list is incomplete", "The search was stopped.")
+	p.lacks("Nobody was found")
 
 	p.list("BLOCKED", "7 customers.")
 	p.shows("list-rows", "007 Plan max Blocked42", "stored as a hash")

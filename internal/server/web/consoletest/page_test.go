@@ -179,6 +179,40 @@ func (p consolePage) key(name string) {
 	}
 }
 
+// centre scrolls to an element, and returns its middle in the viewport.
+func (p consolePage) centre(selector string) (x, y float64) {
+	p.t.Helper()
+	element := `document.querySelector(` + jsString(selector) + `)`
+	p.await(element + `?.checkVisibility()`)
+	place := p.Eval(`((e) => (e.scrollIntoView({ block: "nearest" }), ((r) => [r.x + r.width / 2, r.y + r.height / 2].join(" "))(e.getBoundingClientRect())))(` + element + `)`)
+	if _, err := fmt.Sscan(place, &x, &y); err != nil {
+		p.t.Fatal(err)
+	}
+	return x, y
+}
+
+// clickAt clicks as a mouse does. count is 2 for the second half of a double click.
+func (p consolePage) clickAt(x, y float64, count int) {
+	for _, kind := range []string{"mousePressed", "mouseReleased"} {
+		p.Call("Input.dispatchMouseEvent", map[string]any{"type": kind, "x": x, "y": y, "button": "left", "clickCount": count})
+	}
+}
+
+// hold keeps back the page's requests for a path, until the returned function is called.
+func (p consolePage) hold(path string) (release func()) {
+	p.Eval(`(() => {
+		const real = fetch, released = new Promise((resolve) => (window.release = () => resolve((fetch = real))))
+		fetch = (path, options) => (path === ` + jsString(path) + ` ? released.then(() => real(path, options)) : real(path, options))
+	})()`)
+	return func() { p.Eval("release()") }
+}
+
+// isInView reports whether an element is visible within the viewport, and covered by nothing.
+func (p consolePage) isInView(selector string) bool {
+	return p.Eval(`((e) => e && ((r) => e.contains(document.elementFromPoint(r.x + r.width / 2, r.y + r.height / 2)))(e.getBoundingClientRect()))`+
+		`(document.querySelector(`+jsString(selector)+`))`) == "true"
+}
+
 // fitsWidths checks that nothing widens the page on a phone, and leaves it wide.
 func (p consolePage) fitsWidths() {
 	p.t.Helper()
