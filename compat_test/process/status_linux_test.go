@@ -182,7 +182,7 @@ func (d *deployment) awaitVerdict(kind, text string) (seen []string) {
 		alerts := strings.Join(regexp.MustCompile(`cellserver_problems\{.* 1`).FindAllString(metrics, -1), "")
 		agree = agree && (kind == "down" || strings.Contains(alerts, kind) && (alerts == "") == (kind == ""))
 		for _, n := range d.nodes[:min(2, len(d.nodes))] {
-			_, header := harness.AskGate("GET", "http://127.0.0.1:"+n.webPort+"/problems", "")
+			_, header := harness.AskGate("GET", "http://127.0.0.1:"+n.webPort+"/problems", "", "Cellserver-Sign-In", "Password=secret-n")
 			agree, out = agree && strings.Contains(header, kind) && strings.HasPrefix(header, "[]") == (kind == ""), out+header
 		}
 		if agree {

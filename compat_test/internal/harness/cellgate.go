@@ -148,10 +148,13 @@ func (g *Gate) ExitCode() int {
 var GateHTTP = &http.Client{Timeout: Patience, Transport: &http.Transport{DisableKeepAlives: true}}
 
 // AskGate sends a request and returns the status and the body, or 0 and the error's text.
-func AskGate(method, url, body string) (status int, reply string) {
+func AskGate(method, url, body string, headers ...string) (status int, reply string) {
 	request, err := http.NewRequest(method, url, strings.NewReader(body))
 	if err != nil {
 		return 0, err.Error()
+	}
+	for ; len(headers) > 0; headers = headers[2:] { // names and values
+		request.Header.Set(headers[0], headers[1])
 	}
 	response, err := GateHTTP.Do(request)
 	if err != nil {

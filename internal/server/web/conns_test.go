@@ -54,7 +54,7 @@ func TestWebConnectionsAreFew(t *testing.T) {
 func TestConsoleCommandsAreFew(t *testing.T) {
 	t.Parallel()
 	running := make(chan struct{}, maxConsoleCommands)
-	s := &Port{Options: Options{Accept: func(conn net.Conn) { conn.Close() }}, sessions: running}
+	s := &Port{Options: Options{ACL: users(t), Accept: func(conn net.Conn) { conn.Close() }}, sessions: running}
 	web := httptest.NewServer(posted(s, s.run))
 	defer web.Close()
 	for others := range maxConsoleCommands + 1 {

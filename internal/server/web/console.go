@@ -13,7 +13,7 @@ import (
 )
 
 // This file serves the console: one page on the metrics port, for support and for operators. The page
-// reads /metrics and /history without a password. What is about customers and keys is posted.
+// gets the server's own state, and posts what is about customers and keys.
 
 //go:embed console
 var consoleFiles embed.FS
@@ -52,9 +52,9 @@ func (p *Port) serveConsole(mux *http.ServeMux) {
 		header.Set("Cache-Control", "no-cache")
 		page.ServeHTTP(w, r)
 	})
-	mux.HandleFunc("GET /cluster", p.answerNodes)
-	mux.HandleFunc("GET /problems", p.answerProblems)
-	mux.Handle("GET /history", &p.history)
+	mux.Handle("GET /cluster", p.behindPassword(p.answerNodes))
+	mux.Handle("GET /problems", p.behindPassword(p.answerProblems))
+	mux.Handle("GET /history", p.behindPassword(p.history.ServeHTTP))
 	mux.Handle("POST /command", posted(p, p.run))
 	mux.Handle("POST /masters", posted(p, p.listMasters))
 	mux.Handle("POST /scan", posted(p, p.scan))

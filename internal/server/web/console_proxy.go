@@ -12,15 +12,9 @@ import (
 // This file is about reverse proxies. One on this machine connects from loopback and may put an IP
 // address into Host, so its visitors would pass for local clients.
 
-const (
-	// proxyPath has all routes once more, for a proxy to publish. There, only the page's own files are
-	// served without a password.
-	proxyPath = "/proxy"
-	// signInHeader has User and Password as a query string. Authorization may be the proxy's own.
-	signInHeader = "Cellserver-Sign-In"
-	// codeHeader has the code of a signInError, where the answer is no JSON.
-	codeHeader = "Cellserver-Code"
-)
+// proxyPath has all routes once more, for a proxy to publish. There, only the page's own files are
+// served without a password.
+const proxyPath = "/proxy"
 
 // forwardingHeaders are how the names of headers that proxies add begin, in canonical form.
 var forwardingHeaders = []string{
@@ -62,15 +56,10 @@ func (p *Port) withProxyRoutes(routes *http.ServeMux) http.Handler {
 	guarded := http.StripPrefix(proxyPath, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r = r.WithContext(context.WithValue(r.Context(), belowProxyPath{}, true))
 		// The handlers of POST sign in by themselves.
-		if _, pattern := routes.Handler(r); pattern != pagePattern && !strings.HasPrefix(pattern, "POST ") {
-			w.Header().Set("Cache-Control", "no-store")
-			sent, _ := url.ParseQuery(r.Header.Get(signInHeader)) // what is malformed is missing
-			o := sessionOptions{User: sent.Get("User"), Password: sent.Get("Password")}
-			if err := p.inSession(r, o, func(*consoleSession) error { return nil }); err != nil {
-				w.Header().Set(codeHeader, signInCode(err))
-				http.Error(w, err.Error(), http.StatusForbidden)
-				return
-			}
+		_, pattern := routes.Handler(r)
+		needsSignIn := pattern != pagePattern && !strings.HasPrefix(pattern, "POST ")
+		if needsSignIn && !p.admit(w, r) {
+			return
 		}
 		routes.ServeHTTP(w, r)
 	}))

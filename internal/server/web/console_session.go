@@ -26,6 +26,7 @@ const (
 var (
 	errConsoleNeedsPassword = signInError{"NOAUTH", "a password is needed, as the console was not opened by an IP address or as localhost"}
 	errProxyNeedsPassword   = signInError{"NOAUTH", "a password is needed, as the console was opened through a proxy"}
+	errServerNeedsPassword  = signInError{"NOAUTH", "this server needs a password"}
 	errConsoleBusy          = errors.New("too many console commands are running, try again")
 )
 
@@ -88,6 +89,10 @@ func (p *Port) inSession(r *http.Request, o sessionOptions, use func(*consoleSes
 		s.browser, needsPassword = proxyAddress{s.browser}, errProxyNeedsPassword
 	} else if !namesNumber(r.Host) {
 		needsPassword = errConsoleNeedsPassword
+	}
+	// The server would refuse any command, but some answers need none, such as the list of masters.
+	if s.password == "" && !p.ACL.Default().NeedsNoPassword() {
+		return cmp.Or[error](needsPassword, errServerNeedsPassword)
 	}
 	if needsPassword != nil && s.password == "" {
 		return needsPassword

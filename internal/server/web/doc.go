@@ -15,7 +15,9 @@
 // a request, it replaces the oldest of those instead.
 //
 // /history has the figures of the console's charts as JSON, and /cluster has a cluster node's CLUSTER
-// NODES. /problems has those of all nodes, without the names of clients or users.
+// NODES. /problems has those of all nodes, without the names of clients or users. These three are only for the
+// page, and need a sign-in if the server has a password. /metrics, /healthz and /readyz do not, because scrapers and
+// probes have none.
 //
 // # The console
 //

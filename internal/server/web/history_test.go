@@ -17,7 +17,7 @@ import (
 func TestHistoryIsKeptUnasked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, _ := unittest.Log(t)
-		p := Open(Options{Log: log, Metrics: http.NotFoundHandler(), Stats: new(stats.Registry), UsedMemory: func() int64 { return 7 }})
+		p := Open(Options{Log: log, ACL: users(t), Metrics: http.NotFoundHandler(), Stats: new(stats.Registry), UsedMemory: func() int64 { return 7 }})
 		defer p.Close()
 		time.Sleep(6 * time.Minute)
 		synctest.Wait()

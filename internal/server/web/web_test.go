@@ -27,6 +27,9 @@ func open(t *testing.T, options Options) (p *Port, address string) {
 	options.Log, _ = unittest.Log(t)
 	options.Metrics = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "up 1\n") })
 	options.Stats, options.UsedMemory = new(stats.Registry), func() int64 { return 0 }
+	if options.ACL == nil {
+		options.ACL = users(t)
+	}
 	if options.View == nil {
 		options.View = func() *cluster.View { return nil }
 	}

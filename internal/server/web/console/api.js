@@ -1,8 +1,8 @@
 // Requests to the server, and its errors in plain words.
 
 let user = null; // { User, Password }; kept in this page only
-let isGuarded = false; // the metrics need a sign-in
-let denied; // { user, error }: who was last refused them
+let isGuarded = false; // the server's state needs a sign-in
+let denied; // { user, error }: who was last refused it
 
 export const currentUser = () => user?.User;
 
@@ -73,7 +73,7 @@ async function send(path, options) {
   return response;
 }
 
-// get fetches the text of a path. Behind a proxy that needs a sign-in, so it sends the password if it is asked for one.
+// get fetches the text of a path. That may need a sign-in, so it sends the password if it is asked for one.
 export async function get(path) {
   const asked = user;
   if (denied && denied.user === asked) throw denied.error; // each further try would be an entry in ACL LOG

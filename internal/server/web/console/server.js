@@ -1,10 +1,11 @@
 // The server's own state, from /metrics.
-import { get } from "./api.js";
+import { currentUser, get } from "./api.js";
 import { showCluster } from "./cluster.js";
 import { $, el, row, show, showFacts } from "./dom.js";
 import { bytes, duration, exact, number, plural, wait } from "./format.js";
 import { Source } from "./freshness.js";
 import { parse, Sample } from "./metrics.js";
+import { closePage, openPage } from "./signin.js";
 
 // server.master is the address of the master if changes must be made there. In a cluster they get
 // there from any node. server.differingNodes counts the nodes with another policy file.
@@ -15,11 +16,17 @@ const source = new Source();
 let last; // the sample before
 let lastDigest; // of the policy file
 
+// read asks for the problems first. They need the server's password, whereas the metrics are open to scrapers.
+const read = async () => ({ problems: JSON.parse(await get("problems")), metrics: await get("metrics") });
+
 export async function refreshServer() {
+  const user = currentUser();
   try {
-    const m = new Sample(performance.now() / 1000, parse(await source.watch(get("metrics"))), last);
+    const { problems, metrics } = await source.watch(read());
+    if (user !== currentUser()) return; // this answer must not open the page again after a sign-out
+    const m = new Sample(performance.now() / 1000, parse(metrics), last);
     last = m;
-    document.body.classList.remove("signed-out");
+    openPage();
     server.master = m.has("cellserver_cluster_ok") ? "" : m.all("cellserver_master_link_up")[0]?.labels.master ?? "";
     server.differingNodes = m.value("cellserver_policy_differing_nodes");
     server.reloadFailed = reloadFailed(m);
@@ -30,10 +37,11 @@ export async function refreshServer() {
     showPersistence(m);
     showConnections(m);
     showShards(m);
-    await showState(m);
+    await showState(m, problems);
     await showCluster(m);
   } catch (error) {
-    document.body.classList.toggle("signed-out", Boolean(error.isDenied));
+    if (user !== currentUser()) return;
+    if (error.isDenied) closePage(error);
     if (error.code === "NOAUTH") say("Not signed in", "plain");
     else say(error.message, "bad");
   }
@@ -54,8 +62,7 @@ function showProblems(m, problems) {
     el("p", {}, "Run ", el("code", {}, "cellserver status"), " for the cause and the remedy.")));
 }
 
-async function showState(m) {
-  const problems = JSON.parse(await get("problems"));
+async function showState(m, problems) {
   showProblems(m, problems);
   if (m.value("cellserver_ready") !== 1) {
     say("Not ready: " + (await get("readyz")).trim(), "bad");

@@ -3,6 +3,11 @@ import { ask, currentUser, setUser } from "./api.js";
 import { openDialog } from "./dialog.js";
 import { $, button, el, show } from "./dom.js";
 
+// These errors come only after the password was accepted.
+const afterAuth = ["NOPERM", "LOADING", "BUSY", "MASTERDOWN"];
+
+const signInHelps = (error) => ["NOAUTH", "WRONGPASS"].includes(error.code);
+
 function signIn() {
   openDialog({
     title: "Sign in",
@@ -16,7 +21,7 @@ function signIn() {
     async act({ User, Password }) {
       const credentials = { User: User || "default", Password };
       await ask(["CL.POLICY", "LIST"], credentials).catch((error) => {
-        if (error.code !== "NOPERM") throw error; // NOPERM comes only after the password was accepted
+        if (!afterAuth.includes(error.code)) throw error;
       });
       setUser(credentials);
       return `Signed in as ${credentials.User}.`;
@@ -26,8 +31,27 @@ function signIn() {
 
 // problem shows an error, with a way to sign in if that may help.
 export function problem(error) {
-  const helps = ["NOAUTH", "WRONGPASS"].includes(error.code);
+  const helps = signInHelps(error);
   return el("p", { class: !helps && "bad" }, error.message, helps && [" ", button("Sign in", signIn, { class: "link" })]);
+}
+
+// openPage shows the page, since the server has admitted the user.
+export function openPage() {
+  if (!document.body.matches(".connecting, .signed-out")) return;
+  document.body.classList.remove("connecting", "signed-out");
+  $("id").focus({ preventScroll: true });
+}
+
+// closePage leaves only the sign-in, and the error that says why.
+export function closePage(error) {
+  show($("gate-note"), problem(error));
+  if (document.body.matches(".signed-out")) return;
+  document.body.classList.remove("connecting");
+  document.body.classList.add("signed-out");
+  document.title = "cellserver";
+  if ($("password")?.checkVisibility()) return; // the user is signing in already
+  document.querySelector("dialog")?.close(); // it shows a customer or a key
+  if (signInHelps(error)) signIn();
 }
 
 $("account").addEventListener("click", () => (currentUser() ? setUser(null) : signIn()));

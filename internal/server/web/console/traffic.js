@@ -19,7 +19,7 @@ export async function refreshTraffic() {
 
 function render() {
   const now = points.at(-1);
-  if (!now) return;
+  if (!now || $("plot-calls").clientWidth === 0) return;
   show($("allowed"), number(now.allowed_calls));
   show($("refused"), number(now.refused_calls));
   show($("latency"), now.call !== null && duration(now.call));
@@ -32,4 +32,4 @@ function render() {
   plot($("plot-memory"), points, { first: "memory" }, bytes);
 }
 
-addEventListener("resize", render);
+new ResizeObserver(render).observe($("plot-calls")); // also when the page first shows

@@ -6,7 +6,12 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
+
+// signInHeader is how the page sends its user and password with a GET.
+const signInHeader = "Cellserver-Sign-In"
 
 // askWebAs sends a request to the metrics port with the given Host header, and returns the body.
 // headers alternate further names and values.
@@ -96,5 +101,65 @@ func TestOpenRoutesShowNoKeys(t *testing.T) {
 		if !strings.Contains(got, want) || strings.Contains(got, "user:8831") {
 			t.Errorf("%s: %s", path, got)
 		}
+	}
+}
+
+// TestRoutesOfAServerWithAPassword: only the page's files and what scrapers and probes need are open.
+func TestRoutesOfAServerWithAPassword(t *testing.T) {
+	t.Parallel()
+	for _, lock := range []string{"CONFIG SET requirepass other", "ACL SETUSER default off"} {
+		s := startCluster(t, 1, 0, withPlanPolicies(t))[0]
+		addSupportUser(t, s)
+		dial(t, s).expect(lock, "OK")
+		expect := func(method, path, body, credentials, want string) {
+			t.Helper()
+			if got := askWebAs(t, s, "localhost", method, path, body, signInHeader, credentials); !fits(want, got) {
+				t.Errorf("after %s, %s with %q answers %.200s, want %s", lock, path, credentials, got, want)
+			}
+		}
+		for path, want := range map[string]string{"/": "*<title>*", "/metrics": "*cellserver_keys*", "/healthz": "ok", "/readyz": "ready"} {
+			expect("GET", path, "", "", want)
+		}
+		for path, want := range map[string]string{"/history": "[*]", "/problems": "[*]", "/cluster": "*myself*"} {
+			expect("GET", path, "", "", "this server needs a password")
+			expect("GET", path, "", "User=support", "this server needs a password")
+			expect("GET", path, "", "User=support&Password=secret", want)
+		}
+		expect("GET", "/history", "", "User=support&Password=wrong", "WRONGPASS *")
+		const request = `{"Words":["CL.TOP"],"ID":"a","IDs":["a"],"Name":"a","Limit":"1/1m","By":"DENIED","Commands":[["CL.RESET"]]}`
+		for _, path := range []string{"/command", "/masters", "/scan", "/rows", "/preview", "/change", "/customer", "/key", "/standing", "/ranking"} {
+			expect("POST", path, request, "", `{"reply":null,"error":*NOAUTH*`)
+		}
+	}
+}
+
+// TestConsoleShowsOnlyTheSignIn: at first, after signing out, and when the password stops working.
+func TestConsoleShowsOnlyTheSignIn(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	s := startServer(t, withPlanPolicies(t))
+	addSupportUser(t, s)
+	c := dial(t, s)
+	c.expect("CONFIG SET requirepass other", "OK")
+	p := openSignIn(t, s)
+	for _, leave := range []func(){
+		func() {},
+		func() { p.Eval(`document.getElementById("account").click()`) },
+		func() {
+			p.press("summary", "Block")
+			c.expect("ACL SETUSER support resetpass >new", "OK")
+		},
+	} {
+		leave()
+		p.await(`document.activeElement.id === "user"`)
+		p.lacks("Ready", "version", "Traffic", "Memory", "Shards", "crash", "Find", "limited", "acme", "are old")
+		p.fitsWidths()
+		c.expect("ACL SETUSER support >secret", "OK")
+		p.enter("user", "support")
+		p.enter("password", "secret")
+		p.confirm()
+		p.shows("state", "Ready")
+		p.find("acme")
+		p.await(`document.getElementById("customer-name")?.checkVisibility() && document.querySelector("#plot-keys text")`)
 	}
 }

@@ -36,18 +36,17 @@ func TestConsole(t *testing.T) {
 	}
 	eventually(t, "the history has refusals", func() bool {
 		c.run("CL.THROTTLE busy 0 1 3600")
-		return regexp.MustCompile(`"refused":(0\.|[1-9]).*"refused":\d`).MatchString(get200(t, s, "/history"))
+		return regexp.MustCompile(`"refused":(0\.|[1-9]).*"refused":\d`).MatchString(askWebAs(t, s, "localhost", "GET", "/history", "", signInHeader, "Password=secret"))
 	})
-	p := openConsole(t, s)
+	p := openSignIn(t, s)
+	p.typeCredentials("", "secret")
+	p.confirm()
 	p.shows("state", "Ready: master, version "+version.Number)
 	p.shows("keys", "1,203")
 	if p.Eval(`document.querySelector("#plot-calls .second").getAttribute("d").includes("L")`) != "true" {
 		t.Error("the first chart lacks the calls from before the page was opened")
 	}
 	p.shows("replication", "none")
-	p.shows("top-note", "This server needs a password.")
-	p.typeCredentials("", "secret")
-	p.confirm()
 	p.shows("top", "user:88315")
 	p.press("top", "user:8831")
 	p.checkLimit("1/1h burst 3")

@@ -46,21 +46,20 @@ func TestConsoleSupport(t *testing.T) {
 	for range 6 {
 		c.run("CL.CHECK mallory login 1")
 	}
-	p := openConsole(t, s)
+	p := openSignIn(t, s)
 	// In the browser's zone it is about noon, so today does not end during the test.
 	east := 12 - frozenTime(t).UTC().Hour()
 	p.Call("Emulation.setTimezoneOverride", map[string]any{"timezoneId": fmt.Sprintf("Etc/GMT%+d", -east)})
 	year, month, day := frozenTime(t).In(time.FixedZone("", east*3600)).Date()
 	midnight := time.Date(year, month, day+1, 0, 0, 0, 0, time.FixedZone("", east*3600))
 
-	p.shows("find-note", "This server needs a password.")
 	p.typeCredentials("support", "wrong")
 	p.confirmFails("The user name or the password is wrong.")
 	p.typeCredentials("support", "right")
 	p.confirm()
 	p.shows("top-note", "needs the permission +cl.top")
 
-	p.Eval(`document.getElementById("id").focus()`)
+	p.await(`document.activeElement.id === "id"`)
 	p.Call("Input.insertText", map[string]any{"text": "acme"})
 	p.key("Enter")
 	p.shows("verdict", "refused by the policy “tokens”", "The limit of 1,000,000 per month is used up. Calls pass again in ")
@@ -151,7 +150,7 @@ func TestConsoleSupport(t *testing.T) {
 	p.shows("find-note", "Keys were not searched.", "It needs the permission +cl.inspect.")
 
 	p.Eval(`document.getElementById("account").click()`)
-	p.shows("find-note", "This server needs a password.")
+	p.shows("state", "Not signed in")
 	if got := p.text("customer"); strings.Contains(got, "nobody") {
 		t.Errorf("after signing out: %s", got)
 	}

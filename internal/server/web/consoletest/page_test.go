@@ -49,6 +49,15 @@ func (p consolePage) load(address string) {
 	}
 }
 
+// openSignIn opens the console of a server that has a password.
+func openSignIn(t *testing.T, s *testServer) consolePage {
+	t.Helper()
+	p := openBrowser(t, "status of 403")
+	p.load(fmt.Sprintf("http://127.0.0.1:%d/", s.config.MetricsPort))
+	p.shows("state", "Not signed in")
+	return p
+}
+
 func (p consolePage) visit(s *testServer) {
 	p.t.Helper()
 	port := strconv.Itoa(s.config.MetricsPort)

@@ -130,7 +130,8 @@ func TestConsoleCustomerAddress(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, withConsolePolicies(t))
 	c := dial(t, s)
-	p := openConsole(t, s)
+	p := openBrowser(t, "status of 403")
+	p.visit(s)
 	isShown := func(name string) {
 		t.Helper()
 		p.await(`document.getElementById("customer-name")?.textContent === ` + jsString(name))
@@ -163,7 +164,7 @@ func TestConsoleCustomerAddress(t *testing.T) {
 	c.do("CL.CHARGE", "Acme Inc.", "tokens", "7")
 	c.expect("CONFIG SET requirepass secret", "OK")
 	p.load(address + "&db=3")
-	p.shows("find-note", "This server needs a password.")
+	p.shows("gate", "This server needs a password.")
 	p.typeCredentials("", "secret")
 	p.confirm()
 	isShown("Acme Inc.")

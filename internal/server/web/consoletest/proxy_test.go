@@ -122,7 +122,7 @@ func TestConsoleBehindTheShippedProxy(t *testing.T) {
 	p.Call("Security.setIgnoreCertificateErrors", map[string]any{"ignore": true})
 	p.load(strings.TrimSuffix(proxy.url, "/") + "#customer=acme")
 	p.shows("state", "Not signed in")
-	p.shows("find-note", "A password is needed")
+	p.shows("gate", "A password is needed")
 	p.typeCredentials("support", "r%i&g+h:té")
 	p.confirm()
 	p.shows("state", "Ready: master")
