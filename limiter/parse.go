@@ -19,8 +19,8 @@ import (
 //	200 per day, 60/min, 10k/mo  other spellings of such rules
 //	0/month, unlimited/month     a Limit that is MayBeZero, or Unlimited
 //
-// 1000/1M is a rule for a minute, and gets one warning in [slog.Default]. So does a bucket that
-// rounding makes over 1% faster, which takes more than ten million tokens a second.
+// A bucket that rounding makes over 1% faster gets one warning in [slog.Default]. That takes more
+// than ten million tokens a second.
 func ParseRule(text string) (Limit, error) {
 	lim, err := parseRule(text)
 	if warning := notation.Warning(text); err == nil && warning != "" && isNewWarning(warning) {

@@ -143,17 +143,17 @@ func TestRoundingWarnsOfARuleButNotOfAReply(t *testing.T) {
 	}
 }
 
-func TestCapitalMIsAMinuteWithOneWarning(t *testing.T) {
+func TestRoundedRateGetsOneWarning(t *testing.T) {
 	var log strings.Builder
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.NewTextHandler(&log, nil)))
 	clear(warned.of)
-	for _, text := range []string{"1000/1m", "1000/1M", "1000/1M"} {
+	for _, text := range []string{"1000/1m", "36000M/1m", "36000M/1m"} {
 		if lim := mustParse(t, text); lim.Period != time.Minute {
 			t.Errorf("%s has the period %v", text, lim.Period)
 		}
 	}
-	if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), "1000/1M") {
+	if strings.Count(log.String(), "\n") != 1 || !strings.Contains(log.String(), "36000M/1m") {
 		t.Errorf("the log is %q", &log)
 	}
 }

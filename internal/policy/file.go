@@ -42,7 +42,7 @@ func Parse(name, content string) (*Set, error) {
 		if len(words) == 0 {
 			continue
 		}
-		l, warnings, err := parseLine(words)
+		l, warning, err := parseLine(words)
 		if err == nil {
 			err = f.add(l, line.Number)
 		} else if cause := cmp.Or(textfile.Invisible(text), textfile.StrayByte(text)); cause != "" {
@@ -51,7 +51,7 @@ func Parse(name, content string) (*Set, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", name, line.Number, err)
 		}
-		f.warn(line.Number, warnings...)
+		f.warn(line.Number, warning)
 	}
 	if len(f.set.Policies) == 0 {
 		return nil, fmt.Errorf("%s: the file has no policy", name)
@@ -71,10 +71,10 @@ func Parse(name, content string) (*Set, error) {
 }
 
 // parseLine reads policy[:plan] limit rule [option ...]. It leaves Fail empty unless the line has it.
-// Some of the warnings may be "".
-func parseLine(words []string) (l *Limit, warnings []string, err error) {
+// The warning may be "".
+func parseLine(words []string) (l *Limit, warning string, err error) {
 	if len(words) < 3 || lacksName(words[1:]) {
-		return nil, nil, errors.New("a line needs a policy, a limit's name and a rule, as in: api minute 100/1m")
+		return nil, "", errors.New("a line needs a policy, a limit's name and a rule, as in: api minute 100/1m")
 	}
 	l = &Limit{Name: notation.Lower(words[1])}
 	var hasPlan bool
@@ -84,14 +84,13 @@ func parseLine(words []string) (l *Limit, warnings []string, err error) {
 		err = cmp.Or(err, checkName("plan", l.Plan))
 	}
 	if err != nil {
-		return nil, nil, err
+		return nil, "", err
 	}
 	rule, options := cutAtOption(words[2:])
 	if l.Rule, err = notation.ParseInPolicy(rule); err != nil {
-		return nil, nil, err
+		return nil, "", err
 	}
-	warning, err := l.setOptions(options)
-	return l, []string{notation.Warning(rule), warning}, err
+	return l, notation.Warning(rule), l.setOptions(options)
 }
 
 // cutAtOption joins the words before the first option, and returns the others.
@@ -123,7 +122,7 @@ func checkName(what, name string) error {
 	return nil
 }
 
-func (l *Limit) setOptions(words []string) (warning string, err error) {
+func (l *Limit) setOptions(words []string) (err error) {
 	for len(words) > 0 {
 		option, value, used := notation.Lower(words[0]), "", 2
 		if len(words) > 1 {
@@ -135,30 +134,30 @@ func (l *Limit) setOptions(words []string) (warning string, err error) {
 		case option == "ban" && l.Ban == 0:
 			length, rest := cutAtOption(words[1:]) // it may have two words, as 15 minutes has
 			if l.Ban, err = notation.ParseDuration(length); err != nil {
-				return "", fmt.Errorf("the length of a ban %w", err)
+				return fmt.Errorf("the length of a ban %w", err)
 			}
-			warning, used = cmp.Or(warning, notation.Warning(length)), len(words)-len(rest)
+			used = len(words) - len(rest)
 		case option == "lease" && !l.Rule.Concurrent:
-			return "", errors.New("only a limit such as 5 concurrent has a lease")
+			return errors.New("only a limit such as 5 concurrent has a lease")
 		case option == "lease" && l.Lease == 0:
 			length, rest := cutAtOption(words[1:])
 			if l.Lease, err = notation.ParseDuration(length); err != nil {
-				return "", fmt.Errorf("the length of a lease %w", err)
+				return fmt.Errorf("the length of a lease %w", err)
 			}
-			warning, used = cmp.Or(warning, notation.Warning(length)), len(words)-len(rest)
+			used = len(words) - len(rest)
 		case option == "fail" && l.Fail == "":
 			if l.Fail = notation.Lower(value); l.Fail != "local" && l.Fail != "open" && l.Fail != "closed" {
-				return "", fmt.Errorf("fail must be followed by local, open or closed, not %.40q", value)
+				return fmt.Errorf("fail must be followed by local, open or closed, not %.40q", value)
 			}
 		default:
-			return "", fmt.Errorf("unexpected %.40q: after the rule come ban, shadow, fail and lease, once each", words[0])
+			return fmt.Errorf("unexpected %.40q: after the rule come ban, shadow, fail and lease, once each", words[0])
 		}
 		words = words[used:]
 	}
 	if l.Shadow && l.Ban > 0 {
-		return "", errors.New("a shadow limit refuses nobody, so it cannot have a ban")
+		return errors.New("a shadow limit refuses nobody, so it cannot have a ban")
 	}
-	return warning, nil
+	return nil
 }
 
 // A file is a Set while it is being read.

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -41,7 +42,7 @@ func TestFileAsEditorsWriteIt(t *testing.T) {
 		"BOM and CRLF": "\ufeff" + strings.ReplaceAll(example, "\n", "\r\n") + "\r\n",
 		"CR":           strings.ReplaceAll(example, "\n", "\r"),
 		"tabs":         strings.ReplaceAll(example, " ", "\t \t"),
-		"upper case":   strings.ToUpper(example),
+		"upper case":   regexp.MustCompile(`\dM\b`).ReplaceAllStringFunc(strings.ToUpper(example), strings.ToLower), // but for the unit M
 		"comments":     "# one\n\n  " + strings.ReplaceAll(example, "\n", "#two\n\t\n"),
 	} {
 		if got := mustParse(t, content); got.Digest != want.Digest {
@@ -80,6 +81,9 @@ func TestFaultyFiles(t *testing.T) {
 		"api day 200 per day 1h":                  `f:1: unknown word "1h"`,
 		"api minute 1/1m ban 1 shadow":            "f:1: the length of a ban must be",
 		"api minute 100":                          "f:1: a rule begins with a count and a period",
+		"api month 1000/1M":                       "f:1: an M may mean a minute or a month: write 1000/1m or 1000/month",
+		"api tries 5/1m ban 1M":                   "f:1: the length of a ban must be written as 1m for a minute or 30d for a month",
+		"api open 5 concurrent lease 1M":          "f:1: the length of a lease must be written as 1m",
 		"api minute 100/60":                       "f:1: the period needs a unit: for seconds, write 100/60s",
 		"api minute 10.000/month":                 "f:1: thousands are parted by a comma or not at all: write 10000/month",
 		"api minute 1/month@Berlin":               "f:1: unknown time zone",
@@ -115,17 +119,14 @@ func TestRulesOfSeveralWords(t *testing.T) {
 }
 
 func TestWarnings(t *testing.T) {
-	const minutes = "the M in \"1M\" means minutes: write m for minutes, or month for a month"
 	for line, want := range map[string]string{
-		"api:team minuet 5/1m\n":             "the policy api has no limit minuet to replace, so the plan team adds one",
-		"api:team month 9/30d window\n":      "9/30d window differs from 10000/month in more than the count, so a change of plan starts a new count",
-		"api:team month unlimited/day\n":     "unlimited/day differs from 10000/month in more than the count, so a change of plan starts a new count",
-		"api:team month 9/month:1\n":         "9/month:1 differs from 10000/month in more than the count, so a change of plan starts a new count for customers with a billing day",
-		"shop tries unlimited/1m ban 1h\n":   "an unlimited rule refuses nobody, so its ban applies only under an override",
-		"shop month 1000/1M fail open\n":     minutes,
-		"shop tries 5/1m ban 1M fail open\n": minutes,
-		"shop tries 5/1m":                    "the file does not end with a newline, so it may be cut off",
-		"# A plan rep":                       "the file does not end with a newline, so it may be cut off",
+		"api:team minuet 5/1m\n":           "the policy api has no limit minuet to replace, so the plan team adds one",
+		"api:team month 9/30d window\n":    "9/30d window differs from 10000/month in more than the count, so a change of plan starts a new count",
+		"api:team month unlimited/day\n":   "unlimited/day differs from 10000/month in more than the count, so a change of plan starts a new count",
+		"api:team month 9/month:1\n":       "9/month:1 differs from 10000/month in more than the count, so a change of plan starts a new count for customers with a billing day",
+		"shop tries unlimited/1m ban 1h\n": "an unlimited rule refuses nobody, so its ban applies only under an override",
+		"shop tries 5/1m":                  "the file does not end with a newline, so it may be cut off",
+		"# A plan rep":                     "the file does not end with a newline, so it may be cut off",
 
 		"shop tries 1M/month\r":                      "",
 		"api:max minute 9/1s\n":                      "",

@@ -268,7 +268,7 @@ func TestLogOfChanges(t *testing.T) {
 			CL.CHARGE a export 70 => *
 			CL.RESET a => 3
 			CL.UNASSIGN a ALL => 1
-			CL.ASSIGN b LIMIT api month 1000/1M => OK
+			CL.ASSIGN b LIMIT api month 600M/1s => OK
 			SELECT 2 => OK`)
 		c.do("EVAL", "return redis.call('cl.assign', KEYS[1], 'exempt')", "1", "x\n* \"forged\xff")
 
@@ -283,12 +283,12 @@ func TestLogOfChanges(t *testing.T) {
 			`* CL.RESET "a"` + by + `: ban login: until 2026-01-01T13:00:00Z -> (none); usage export month w/month:15: 70 -> (none); usage login tries l/15m: 2 -> (none)`,
 			`* CL.UNASSIGN "a"` + by + `: cycle: 15 -> (none); plan: max until 2026-01-01T12:01:00Z -> (none); plan: off -> (none); extra api month: 500 until 2026-01-15T00:00:00Z -> (none)`,
 			`# CL.ASSIGN "b"` + by + `, limit api month: WARNING`,
-			`* CL.ASSIGN "b"` + by + `: limit api month: (none) -> 1000/1m`,
+			`* CL.ASSIGN "b"` + by + `: limit api month: (none) -> 600000000/1s`,
 			`* CL.ASSIGN "x\n* \"forged\xff" in database 2` + by + `: exempt: (none) -> yes`,
 		}
 		log, err := os.ReadFile(path)
 		text := strings.ReplaceAll(string(log), c.LocalAddr().String(), "ADDRESS")
-		text = regexp.MustCompile(`(limit api month: ).*"1M".*`).ReplaceAllString(text, "${1}WARNING")
+		text = regexp.MustCompile(`(limit api month: ).*refills at.*`).ReplaceAllString(text, "${1}WARNING")
 		if got := regexp.MustCompile(`[*#] CL\..*`).FindAllString(text, -1); err != nil || !slices.Equal(got, want) {
 			t.Errorf("the log has\n%s\nwant\n%s\n%v", strings.Join(got, "\n"), strings.Join(want, "\n"), err)
 		}

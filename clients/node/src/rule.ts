@@ -1,6 +1,6 @@
 // The notation of rules, as the Go package internal/rule/notation reads it.
 import { Calendar, DAY_MS } from './calendar.js'
-import { hintFor, readMilliseconds, readTokens, warningFor } from './spelling.js'
+import { hintFor, readMilliseconds, readTokens } from './spelling.js'
 
 export interface Rule {
   /** The canonical spelling. */
@@ -61,7 +61,7 @@ export function invalidRule(text: string, fault: string): TypeError {
 }
 
 function parse(given: string): Rule {
-  const text = given.replace(/[ \t]+/g, ' ').replace(/^ | $/g, ''), warning = warningFor(text)
+  const text = given.replace(/[ \t]+/g, ' ').replace(/^ | $/g, '')
   if (/[^ -~]/.test(text)) throw invalidRule(given, 'a rule has only printable ASCII')
   const [, places, lease] = CONCURRENT.exec(text) ?? []
   if (places) return parseConcurrent(given, places, lease)
@@ -80,8 +80,8 @@ function parse(given: string): Rule {
   const count = unlimited ? most : readTokens(countText), burst = burstText ? readTokens(burstText) : count
   check(periodMs >= 1 && periodMs <= MAX_PERIOD_MS,
     'the period is from 1ms to 100 years in ms, s, m, h, d or w, or it is day, week, month or year')
-  check(calendar ?? warning ?? !/(?<![a-zA-Z])M(?![a-zA-Z])/.test(periodText),
-    'an M may be taken for a month: write m for minutes, or month')
+  check(calendar ?? !/(?<![a-zA-Z])M(?![a-zA-Z])/.test(periodText),
+    'an M may mean minutes or months: write m for minutes, or month')
   check(count <= MAX_TOKENS, 'the count is a whole number from 0 to 10^15, such as 1500, 1.5k or 2M')
   check(!burstText || (count > 0 && !unlimited), 'a rule of 0 or unlimited has no burst')
   check(!burstText || (burst >= 1 && burst <= MAX_TOKENS), 'the burst is a whole number from 1 to 10^15')
@@ -97,7 +97,7 @@ function parse(given: string): Rule {
   return {
     text: `${unlimited ? 'unlimited' : count}/${named ?? formatDuration(periodMs, DAY_MS)}${option}`,
     algorithm, count, burst, unlimited, periodMs, calendar,
-    warning: warning ?? (bucket && !unlimited && count > 0 ? roundingWarning(count, periodMs) : undefined),
+    warning: bucket && !unlimited && count > 0 ? roundingWarning(count, periodMs) : undefined,
     keySuffix: `${bucket ? count : algorithm.charAt(0)}/${named ?? formatDuration(periodMs, 3_600_000)}`,
     inMilliseconds: [first, `${count}`, named ?? `${periodMs}`],
     inSeconds: periodMs % 1000 === 0

@@ -14,8 +14,6 @@ const MAGNITUDES = new Map([['k', 1000], ['K', 1000], ['M', 1_000_000]])
 /** Half of the world reads 1.000 as a thousand, so that is no number. */
 const NUMBER = /^(?![1-9]\d{0,2}\.\d{3}$)(\d+(?:_\d+)*|[1-9]\d{0,2}(?:,\d{3})+)(?:\.(\d{1,9}))?$/
 const TERMS = /([\d.,_]+) ?([a-z]+)/giy
-/** The only spelling in which M is a unit. Releases have read it as minutes. */
-const CAPITAL_M = /^\d+\/(\d*M)(?: |$)/
 
 /** Bounds the text that a hint repeats. */
 const MAX_HINT_LENGTH = 80
@@ -30,6 +28,7 @@ const HINTS: [mistake: RegExp, advice: string][] = [
   [/^([^/]+(?:\/ ?| per )\d+)( (?:burst|window|sliding|log).*)?$/i, 'the period needs a unit: for seconds, write $1s$2'],
   [/^.*(?:\/ ?| per )(?:[02-9]|[\d.]{2,}) ?(?:mo|months?|y|yrs?|years?)\b.*/i,
     'months and years differ in length: write month or year for one, or days for more, such as 60d'],
+  [/^([^/]+(?:\/ ?| per ))(?:1 ?)?M( .+)?$/, 'an M may mean a minute or a month: write $011m$2 or $1month'],
 ]
 
 /** Returns a number such as 1,000 or 1.5 times the factor, or NaN unless that is whole. */
@@ -62,10 +61,4 @@ export function readMilliseconds(given: string): number {
 export function hintFor(text: string): string | undefined {
   const hint = text.length > MAX_HINT_LENGTH ? undefined : HINTS.find(([mistake]) => mistake.test(text))
   return hint && text.replace(...hint)
-}
-
-/** Returns why a valid rule may not mean what its author thinks. */
-export function warningFor(text: string): string | undefined {
-  const period = CAPITAL_M.exec(text)?.[1]
-  return period && `the M in "${period.slice(0, 40)}" means minutes: write m for minutes, or month for a month`
 }

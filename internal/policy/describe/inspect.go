@@ -29,14 +29,13 @@ func InspectArguments(limit string) (arguments []string, understood string, err 
 		return words, strings.Join(words, " "), nil
 	}
 	rule, err := notation.ParseInPolicy(limit)
-	if err == nil && rule.RoundingWarning() == "" { // a key that has such a rate must still be readable
-		err = RefuseWarning(limit)
-	}
 	if len(words) == 3 && strings.Trim(words[1], "0123456789") == "" && !strings.Contains(words[0], "/") {
 		if period, err := notation.ParseDuration(words[2]); err == nil && period%time.Second == 0 {
 			words[2] = fmt.Sprint(int64(period / time.Second))
+		} else if err != nil && strings.HasSuffix(words[2], "M") { // the server would only miss an integer
+			return nil, "", fmt.Errorf("the period %w", err)
 		}
-		return words, strings.Join(words, " "), RefuseWarning(notation.Words(limit)[2])
+		return words, strings.Join(words, " "), nil
 	}
 	if err != nil {
 		return nil, "", err

@@ -32,10 +32,6 @@ var term = regexp.MustCompile(`^([\d.,_]+) ?([A-Za-z]+)`)
 // ParseDuration reads a length of time from 1 ms to 100 years, such as 90s, 1.5h, 1h30m or 2weeks.
 // An error is the rest of a sentence that begins with the name of the value.
 func ParseDuration(text string) (time.Duration, error) {
-	return parseDuration(text, capitalM.MatchString(text))
-}
-
-func parseDuration(text string, allowCapitalM bool) (time.Duration, error) {
 	rest, total := text, int64(0)
 	if !strings.ContainsAny(text, "0123456789") {
 		rest = "1" + text
@@ -48,8 +44,8 @@ func parseDuration(text string, allowCapitalM bool) (time.Duration, error) {
 		if i < 0 {
 			return 0, fmt.Errorf("must be a number of ms, s, m, h, d or w, such as 15m, 1h30m or 30d, not %.40q", text)
 		}
-		if match[2] == "M" && !allowCapitalM {
-			return 0, fmt.Errorf("must have m for minutes, since the M in %.40q may be taken for a month", text)
+		if match[2] == "M" {
+			return 0, fmt.Errorf("must be written as 1m for a minute or 30d for a month, since the M in %.40q may mean either", text)
 		}
 		ms, ok := scale(match[1], units[i].length.Milliseconds())
 		if total, rest = total+ms, rest[len(match[0]):]; !ok || total > maxPeriod.Milliseconds() {

@@ -29,6 +29,8 @@ var hints = [...]struct {
 		"the period needs a unit: for seconds, write ${1}s${2}"},
 	{regexp.MustCompile(`(?i)(?:/ ?| per )(?:[02-9]|[\d.]{2,}) ?(?:mo|months?|y|yrs?|years?)\b`),
 		"months and years differ in length: write month or year for one, or days for more, such as 60d"},
+	{regexp.MustCompile(`^([^/]+(?:/ ?| per ))(?:1 ?)?M( .+)?$`),
+		"an M may mean a minute or a month: write ${1}1m${2} or ${1}month"},
 }
 
 // hint returns the right spelling for a common mistake, or "". The text has only printable ASCII.
@@ -44,14 +46,8 @@ func hint(text string) string {
 	return ""
 }
 
-// capitalM matches the only spellings in which M is a unit. Releases have read them as minutes.
-var capitalM = regexp.MustCompile(`^[ \t]*(?:\d+/(\d*M)(?:[ \t]|$)|(\d*M)$)`)
-
-// Warning returns why a valid rule or duration may not mean what its author thinks, or "".
+// Warning returns why a valid rule may not mean what its author thinks, or "".
 func Warning(text string) string {
-	if warning := capitalMWarning(text); warning != "" {
-		return warning
-	}
 	var r Rule
 	if r.set(strings.Join(Words(text), " ")) != nil {
 		return ""
@@ -71,12 +67,4 @@ func (r Rule) RoundingWarning() string {
 	}
 	return fmt.Sprintf("%d/%s refills at %d/%[2]s, since a bucket rounds the time per token down to whole nanoseconds: "+
 		"count in larger units, such as thousands, or use a window", r.Count, r.PeriodString(), int64(r.Period)/interval)
-}
-
-func capitalMWarning(text string) string {
-	match := capitalM.FindStringSubmatch(text)
-	if match == nil {
-		return ""
-	}
-	return fmt.Sprintf("the M in %.40q means minutes: write m for minutes, or month for a month", match[1]+match[2])
 }

@@ -45,7 +45,7 @@ func (r *Rule) set(text string) (err error) {
 		}
 	}
 	r.Burst = r.Count
-	if err = r.setPeriod(period, capitalM.MatchString(text)); err != nil {
+	if err = r.setPeriod(period); err != nil {
 		return err
 	}
 	if err = r.setAlgorithm(algorithm); err != nil {
@@ -73,7 +73,7 @@ func Lower(text string) string {
 	return string(lower)
 }
 
-func (r *Rule) setPeriod(text string, allowCapitalM bool) (err error) {
+func (r *Rule) setPeriod(text string) (err error) {
 	if match := calendarPeriod.FindStringSubmatch(text); match != nil {
 		name, day, zone := calendarNames[Lower(match[1])[0]], match[2], match[3]
 		if zone != "" {
@@ -88,7 +88,7 @@ func (r *Rule) setPeriod(text string, allowCapitalM bool) (err error) {
 	if strings.Contains(text, "@") {
 		return errors.New("only day, week, month and year can have a time zone")
 	}
-	if r.Period, err = parseDuration(text, allowCapitalM); err != nil {
+	if r.Period, err = ParseDuration(text); err != nil {
 		return fmt.Errorf("the period %w; or it is day, week, month or year", err)
 	}
 	return nil

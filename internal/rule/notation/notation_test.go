@@ -53,15 +53,12 @@ func TestSharedCases(t *testing.T) {
 func TestParseDuration(t *testing.T) {
 	for text, want := range map[string]string{
 		"90s": "90s", "hour": "1h", "15min": "15m", "1.5h": "90m", "1h30m": "90m", "1day": "1d", "2weeks": "14d",
-		"1M": "1m with a warning", "M": "1m with a warning", "1Min": "1m",
+		"1M": "", "M": "", "1Min": "1m",
 		"": "", "15": "", "0s": "", "-1s": "", "1mo": "", "1y": "", "1H30M": "", "1.000s": "", "1h ": "", "1\u017f": "",
 	} {
 		got := ""
 		if d, err := ParseDuration(text); err == nil {
 			got = FormatDuration(d)
-		}
-		if Warning(text) != "" {
-			got += " with a warning"
 		}
 		if got != want {
 			t.Errorf("%q reads as %q, want %q", text, got, want)

@@ -43,7 +43,7 @@ reports month 5/month:1
 		{"ASSIGN CYCLE 15; ASSIGN LIMIT api month 9/month:15", "", "UNASSIGN LIMIT api month", ""},
 		{"ASSIGN LIMIT api month 9/month", "", "ASSIGN CYCLE 15", "api month"},
 		{"", "", "ASSIGN LIMIT api minute 200/min EXAT 9", "api minute"},
-		{"", "", "ASSIGN LIMIT api minute 1000/1M EXAT 9", `the M in "1M" means minutes: write m for minutes, or month for a month`},
+		{"", "", "ASSIGN LIMIT api minute 1000/1M EXAT 9", "an M may mean a minute or a month: write 1000/1m or 1000/month"},
 		{"", "", "ASSIGN CYCLE 32", "invalid billing day: want a day from 1 to 31, and perhaps a time and a time zone, as in 15, 15T18:30 or 15T18:30:07@Europe/Berlin"},
 		{"ASSIGN CYCLE 15", "", "ASSIGN CYCLE 15@Etc/UTC", ""},
 		{"", "", "ASSIGN PLAN pro EX 9", errPreview.Error()},

@@ -50,8 +50,8 @@ func TestInspectArguments(t *testing.T) {
 		"600M/1s":                  "[599999999 600000000 1] 600,000,000 per second",
 		"60 / min":                 "[59 60 60] 60 per minute",
 		"10k/month":                "[WINDOW 10000 MONTH] 10,000 per month",
-		"1000/1M":                  notation.Warning("1000/1M"),
-		"2 3 1M":                   notation.Warning("1000/1M"),
+		"1000/1M":                  "an M may mean a minute or a month: write 1000/1m or 1000/month",
+		"2 3 1M":                   `the period must be written as 1m for a minute or 30d for a month, since the M in "1M" may mean either`,
 		"0/month":                  "only a policy has rules of 0 and unlimited: find the customer instead",
 		"3/1m burst":               "burst needs a number",
 	} {

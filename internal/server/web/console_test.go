@@ -94,8 +94,8 @@ func TestConsoleCommands(t *testing.T) {
 			`["CL.TOP"]`, `{"reply":["cl:{a}:p:l:w"],"keys":[{"name":"cl:{a}:p:l:w","inexact":"masked"}]}`},
 		{"a cut key that has the whole identity", "", "no", `{"Quoted":true,"Words":["CL.TOP"]}`, []string{"*1\r\n+cl:{a}:p:l:" + long},
 			`["CL.TOP"]`, `{"reply":["cl:{a}:p:l:` + long + `"],"keys":[{"name":"cl:{a}:p:l:` + long[11:] + `","inexact":"cut","customer":"a"}]}`},
-		{"a rule with a warning", "", "no", `{"Quoted":true,"Words":["CL.ASSIGN","a","limit","p","l","\"1000/1M\""]}`, nil, "",
-			`{"reply":null,"error":` + strconv.Quote(notation.Warning("1000/1M")) + `}`},
+		{"a rule with a warning", "", "no", `{"Quoted":true,"Words":["CL.ASSIGN","a","limit","p","l","\"600M/1s\""]}`, nil, "",
+			`{"reply":null,"error":` + strconv.Quote(notation.Warning("600M/1s")) + `}`},
 		{"MOVED without Follow", "", "no", `{"Words":["DEL","k"]}`, []string{"-MOVED 1 127.0.0.1:1"},
 			`["DEL" "k"]`, `{"reply":null,"error":"MOVED 1 127.0.0.1:1"}`},
 	} {

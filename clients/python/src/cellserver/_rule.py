@@ -8,7 +8,7 @@ from datetime import date, datetime, timedelta, timezone, tzinfo
 from functools import cached_property, lru_cache
 from zoneinfo import ZoneInfo
 
-from ._spelling import hint, read_milliseconds, read_tokens, warning
+from ._spelling import hint, read_milliseconds, read_tokens
 
 MAX_TOKENS = 10**15
 _MAX_LOG_COUNT = 1000
@@ -144,7 +144,7 @@ class Rule:
 
 @lru_cache(maxsize=1024)
 def _warn_once(text: str) -> None:
-    if message := warning(text) or _rounding_warning(read_rule(text)):
+    if message := _rounding_warning(read_rule(text)):
         logging.getLogger("cellserver").warning("rule %r: %s", text, message)
 
 
@@ -195,7 +195,7 @@ def read_policy_rule(text: str) -> Rule:
         _require(count <= _MAX_PLACES, "at most 1000 requests can be in flight")
         lease_ms = _DEFAULT_LEASE_MS
         if match[2]:
-            lease_ms = read_milliseconds(match[2], allow_capital_m=False)
+            lease_ms = read_milliseconds(match[2])
     except ValueError as fault:
         raise ValueError(f"rule {text!r}: {fault}") from None
     return Rule(count, count, "concurrent", lease_ms, unlimited=unlimited)
@@ -225,7 +225,7 @@ def _read(text: str) -> Rule:
         )
         algorithm, period_ms = "window", _SHORTEST_HOURS[name] * _HOUR_MS
     else:
-        period_ms = read_milliseconds(period, allow_capital_m=bool(warning(text)))
+        period_ms = read_milliseconds(period)
     if unlimited := match["count"].lower() == "unlimited":
         count = _MAX_LOG_COUNT if algorithm == "log" else min(MAX_TOKENS, period_ms * 10**6)
     else:

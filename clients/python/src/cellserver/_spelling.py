@@ -23,8 +23,6 @@ _NUMBER = re.compile(
     r"(?![1-9]\d{0,2}\.\d{3}$)(\d+(?:_\d+)*|[1-9]\d{0,2}(?:,\d{3})+)(?:\.(\d{1,9}))?"
 )
 _TERM = re.compile(r"([\d.,_]+) ?([A-Za-z]+)")
-# The only spelling in which M is a unit. Releases have read it as minutes.
-_CAPITAL_M = re.compile(r"[ \t]*\d+/(\d*M)(?:[ \t]|$)")
 
 _MAX_HINT_LENGTH = 80  # of the text that a hint repeats
 _HINTS = {
@@ -46,6 +44,9 @@ _HINTS = {
         "months and years differ in length: write month or year for one, or days for more,"
         " such as 60d"
     ),
+    r"^([^/]+(?:/ ?| per ))(?:1 ?)?M( .+)?$": (
+        r"an M may mean a minute or a month: write \g<1>1m\2 or \1month"
+    ),
 }
 
 
@@ -66,7 +67,7 @@ def read_tokens(word: str) -> int:
     return tokens
 
 
-def read_milliseconds(text: str, *, allow_capital_m: bool) -> int:
+def read_milliseconds(text: str) -> int:
     """Read a duration such as minute, 15 min, 1.5h or 1h30m."""
     text = text if re.search(r"\d", text) else "1" + text
     total = at = 0
@@ -77,8 +78,8 @@ def read_milliseconds(text: str, *, allow_capital_m: bool) -> int:
                 "the period is a number of ms, s, m, h, d or w, such as 15m or 1h30m,"
                 " or it is day, week, month or year"
             )
-        if term[2] == "M" and not allow_capital_m:
-            raise ValueError("an M may be taken for a month: write m for minutes, or month")
+        if term[2] == "M":
+            raise ValueError("an M may mean minutes or months: write m for minutes, or month")
         if (ms := _scale(term[1], _UNITS_MS[term[2].lower()])) is None:
             raise ValueError("the period must be whole milliseconds, such as 1500ms or 1.5s")
         total, at = total + ms, term.end()
@@ -91,10 +92,3 @@ def hint(text: str) -> str | None:
         if match := re.search(mistake, text):
             return match.expand(advice)
     return None
-
-
-def warning(text: str) -> str | None:
-    """Return why a valid rule may not mean what its author thinks."""
-    if not (match := _CAPITAL_M.match(text)):
-        return None
-    return f'the M in "{match[1][:40]}" means minutes: write m for minutes, or month for a month'

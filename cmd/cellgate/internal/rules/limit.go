@@ -174,7 +174,7 @@ func ParsePeriod(text string) (period time.Duration, ok bool) {
 		return period, true
 	}
 	if period, err := notation.ParseDuration(text); err == nil {
-		return period, notation.Warning(text) == ""
+		return period, true
 	}
 	return parseLoosePeriod(text)
 }

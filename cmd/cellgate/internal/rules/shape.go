@@ -35,8 +35,6 @@ func (r *reader) notation(n *yaml.Node, mayBeUnlimited bool) (parsed notation.Ru
 	}
 	if err != nil {
 		r.fail(n, "rule %.60q: %v", n.Value, err)
-	} else if warning := notation.Warning(n.Value); warning != "" && warning != parsed.RoundingWarning() { // shaped gives that
-		r.warn(n, "%s", warning)
 	}
 	return parsed, err == nil
 }
@@ -128,7 +126,8 @@ func (s *shape) setPeriod(lim *Limit, defaultZone *time.Location) (err error) {
 	case s.calendar == "":
 		var ok bool
 		if lim.Period, ok = ParsePeriod(s.period); !ok {
-			return fmt.Errorf("period must be a number and one of ms, s, m, h, d or w, such as 15m or 1h30m, not %.60q", s.period)
+			return fmt.Errorf("period must be a number and one of ms, s, m, h, d or w, such as 15m or 1h30m, not %.60q; "+
+				"for a month, write calendar: month", s.period)
 		}
 		return nil
 	case s.period != "":

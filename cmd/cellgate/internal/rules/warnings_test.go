@@ -38,7 +38,6 @@ func TestWarningsAboutRulesThatMislead(t *testing.T) {
 
 		"{key: k, metadata: {rule: login}}":                                                "",
 		"{key: k, metadata: {rule: 5/1m}}":                                                 "2: metadata.rule does not change",
-		"{key: k, rate_limit: {rule: 5/1M}}":                                               `2: the M in "1M" means minutes`,
 		"{key: k, rate_limit: {rule: 5/1h}}, {key: k, value: v, rate_limit: {rule: 9/1m}}": "",
 		"{key: k, rate_limit: {rule: 5/month}}, {key: k, value: v, " + limit + "}":         "2: the rule does not inherit calendar",
 

@@ -126,7 +126,7 @@ func TestConsoleChangesOnlyWhatItHasSeen(t *testing.T) {
 	c.run("CL.CHARGE acme tokens 5")
 	s.hooks.SetTime(frozenTime(t).Add(time.Millisecond))
 	expect(version, "ASSIGN PLAN gold", "ERR unknown plan 'gold'")
-	expect(version, "ASSIGN LIMIT api minute 5/1M", "*means minutes*")
+	expect(version, "ASSIGN LIMIT api minute 5/1M", "*a minute or a month*")
 	for _, lines := range []string{"", "CHARGE tokens 1", "RESET; RESET; RESET"} {
 		expect(version, lines, "the console may not use this command")
 	}

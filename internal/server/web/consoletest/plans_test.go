@@ -88,7 +88,7 @@ func TestConsoleFollowsACustomer(t *testing.T) {
 
 	p.press("policies", "Raise: api minute")
 	p.enter("rule", "1000/1M")
-	p.confirmFails("means minutes")
+	p.confirmFails("a minute or a month")
 	p.press("policies", "Raise: api minute")
 	p.enter("rule", "2k per minute")
 	p.confirm()
