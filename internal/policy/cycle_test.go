@@ -35,6 +35,16 @@ func TestEachTimeOfDayHasItsOwnCounter(t *testing.T) {
 	}
 }
 
+func TestTimesOfDayThatShareAPlaceStayApart(t *testing.T) {
+	set := mustParse(t, "api a 5/month\n")
+	var r Resolver
+	for _, second := range []int{1, 1 + len(timedLimits{}), 1} {
+		if got := r.atSecond(set.Policies[0].Limits[0], second).Rule.Calendar.FirstSecond; got != second {
+			t.Errorf("asked for the second %d, got %d", second, got)
+		}
+	}
+}
+
 func TestTimeOfDayCountsAsAnAssignment(t *testing.T) {
 	for cycle, want := range map[string]bool{"15": true, "15T18:30": false} {
 		as := onlyCycle(cycle)

@@ -15,6 +15,8 @@ func TestSame(t *testing.T) {
 		{"day@Asia/Kolkata", "day@Asia/Calcutta", true},
 		{"day@Europe/Kyiv", "day@Europe/Kiev", true},
 		{"week@US/Eastern", "week@America/New_York", true},
+		{"month:15T18:30", "month:15T18:30:00@GMT", true},
+		{"month:15T00:00:01", "month:15", false},
 		{"day", "day@Europe/London", false},
 		{"day@Europe/Berlin", "day@Europe/Paris", false}, // they differed until 1980
 		{"day@America/Denver", "day@America/Phoenix", false},

@@ -117,6 +117,13 @@ func TestConsoleFollowsACustomer(t *testing.T) {
 	}
 	p.cancel()
 
+	// The dialog keeps the time of a billing day.
+	c.run("CL.ASSIGN acme CYCLE 15T18:30@Europe/Berlin")
+	p.shows("cycle", "Billing day 15 at 18:30 (Europe/Berlin)")
+	p.press("summary", "Billing day")
+	p.await(`document.getElementById("day").value == "15" && document.getElementById("time").value == "18:30"`)
+	p.cancel()
+
 	p.press("customer-footer", "Erase customer")
 	p.confirm()
 	p.shows("verdict", "No policy has anything stored for this ID")
