@@ -92,6 +92,8 @@ type consoleAnswer struct {
 	Error string               `json:"error,omitempty"`
 	Code  string               `json:"code,omitempty"` // of a signInError
 	Keys  []describe.RankedKey `json:"keys,omitempty"` // of CL.TOP, if the request has Quoted
+
+	IsUnanswered bool `json:"unanswered,omitempty"` // the error is a lostReply
 }
 
 // check refuses a command that the console does not run.
@@ -125,7 +127,8 @@ func posted[R pageRequest, A any](p *Port, respond func(*consoleSession, R) (A, 
 			})
 		}
 		if err != nil {
-			answer = consoleAnswer{Error: err.Error(), Code: signInCode(err)}
+			_, isLost := errors.AsType[lostReply](err)
+			answer = consoleAnswer{Error: err.Error(), Code: signInCode(err), IsUnanswered: isLost}
 		}
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(answer) // fails only if the browser has gone

@@ -58,6 +58,11 @@ type errorReply string
 
 func (e errorReply) Error() string { return string(e) }
 
+// A lostReply is why a command that may have been sent has no reply. The server may have run it.
+type lostReply struct{ error }
+
+func (e lostReply) Unwrap() error { return e.error }
+
 // do sends a command and returns the reply as JSON has it: nil, an int64, a string or a list. An error of the server is an errorReply.
 func (c *consoleClient) do(words ...string) (any, error) {
 	only := c.doAll([][]string{words})[0]
@@ -94,7 +99,7 @@ func (c *consoleClient) doAll(commands [][]string) []result {
 func (c *consoleClient) read() (any, error) {
 	reply, err := resp.ReadReply(c.in)
 	if err != nil {
-		return nil, err
+		return nil, lostReply{err}
 	}
 	return valueOf(reply)
 }

@@ -163,3 +163,18 @@ func TestConsoleDelays(t *testing.T) {
 		})
 	}
 }
+
+// TestLostReplyIsMarked: the page must not take a broken connection for a refusal, since the command may have run.
+func TestLostReplyIsMarked(t *testing.T) {
+	for reply, want := range map[string]bool{"": true, "$5\r\nab": true, "-NOPERM no\r\n": false} {
+		_, address := open(t, Options{Accept: func(conn net.Conn) {
+			defer conn.Close()
+			_, _ = conn.Read(make([]byte, 100)) // any failure shows in the answer
+			_, _ = io.WriteString(conn, reply)
+		}})
+		_, body := dial(t, address).send(t, "POST", "/command", `{"Words":["DEL","k"]}`, nil)
+		if strings.Contains(body, `"unanswered":true`) != want {
+			t.Errorf("after the reply %q the answer is %s, want unanswered: %v", reply, body, want)
+		}
+	}
+}

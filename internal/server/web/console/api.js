@@ -26,9 +26,13 @@ class Refusal extends Error {
     super(ownCode ? sentence(text) : explain(code, text, command));
     this.code = code;
     this.isDenied = ["NOAUTH", "NOPERM", "WRONGPASS", "DENIED"].includes(code); // asking again will not help
-    this.isUnanswered = timeout.test(text); // so the command may still run
+    this.isInEffect = code === "MISCONF" && text.includes(inEffect);
   }
 }
+
+// mayHaveRun reports whether a change may have been made in spite of its error. Only the server's refusal says that it
+// has not. The answer can be lost anywhere: before the browser, at a proxy, or between two nodes.
+export const mayHaveRun = (error) => !(error instanceof Refusal) || error.isUnanswered || error.isInEffect;
 
 function explain(code, text, command) {
   const who = user ? `The user ${user.User}` : "The default user";
@@ -50,8 +54,8 @@ function explain(code, text, command) {
       return "A script keeps the server busy. Try again when it has ended.";
     case "MISCONF": {
       const cause = /AOF file: ([^.]*)/.exec(text)?.[1] ?? "A snapshot has failed";
-      const state = text.includes(inEffect) ? "The change is in effect, but a restart may lose it" : "Nothing has changed";
-      return `The server cannot write to its disk: ${cause}. ${state}. Do it again when the disk works.`;
+      const state = text.includes(inEffect) ? "A restart may lose the change. Check it" : "Nothing has changed. Do it again";
+      return `The server cannot write to its disk: ${cause}. ${state} when the disk works.`;
     }
     case "MOVED":
     case "ASK":
@@ -64,10 +68,12 @@ function explain(code, text, command) {
 
 const sentence = (text) => text[0].toUpperCase() + text.slice(1) + (text.endsWith(".") ? "" : ".");
 
+function noAnswer() {
+  throw new Error("The server does not answer.");
+}
+
 async function send(path, options) {
-  const response = await fetch(path, { signal: AbortSignal.timeout(20000), ...options }).catch(() => {
-    throw Object.assign(new Error("The server does not answer."), { isUnanswered: true });
-  });
+  const response = await fetch(path, { signal: AbortSignal.timeout(20000), ...options }).catch(noAnswer);
   // What a proxy says of an error is a page of HTML.
   if (!response.ok && response.headers.get("Content-Type")?.includes("html")) throw new Error(`The proxy answers with status ${response.status}.`);
   return response;
@@ -79,7 +85,7 @@ export async function get(path) {
   if (denied && denied.user === asked) throw denied.error; // each further try would be an entry in ACL LOG
   const signIn = isGuarded && asked && { "Cellserver-Sign-In": new URLSearchParams(asked).toString() };
   const response = await send(path, { headers: { ...signIn } });
-  const text = await response.text();
+  const text = await response.text().catch(noAnswer);
   if (response.ok || path === "readyz") return text;
   if (response.status !== 403) throw new Error(text);
   isGuarded = true;
@@ -94,8 +100,8 @@ export async function post(path, request, command) {
   const body = JSON.stringify({ ...user, ...request });
   const response = await send(path, { method: "POST", headers: { "Content-Type": "application/json" }, body });
   if (!response.ok) throw new Error(await response.text());
-  const answer = await response.json();
-  if (answer.error) throw new Refusal(answer.error, command, answer.code);
+  const answer = await response.json().catch(noAnswer);
+  if (answer.error) throw Object.assign(new Refusal(answer.error, command, answer.code), { isUnanswered: answer.unanswered });
   return answer;
 }
 

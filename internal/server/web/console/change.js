@@ -1,6 +1,8 @@
 // A dialog that changes a customer, and never overwrites what has changed while it was open.
+import { mayHaveRun } from "./api.js";
 import { openDialog, Outdated } from "./dialog.js";
 import { el } from "./dom.js";
+import { customerState, doubt } from "./doubt.js";
 import { assignmentEnd, assignmentText } from "./format.js";
 import { preview } from "./preview.js";
 
@@ -38,8 +40,13 @@ function contentFor(customer, describe) {
   const change = describe(customer);
   if (!change.commands) return change;
   let latest = customer;
+  // Once the change may have run, any difference may be its own work, and offering it again could add a top-up twice.
+  // That holds for the answer "outdated" too, since a browser or a proxy repeats a request whose connection has broken.
+  let mayBeMade = false;
+  const isChanged = (present) => differences(customer, present, change.dependsOn).length > 0;
   async function check(values) {
     latest = await customer.reload();
+    if (mayBeMade && isChanged(latest)) throw new Outdated({ title: change.title }, doubt(undefined, customerState(latest)));
     const items = differences(customer, latest, change.dependsOn);
     const title = items.length > 0 ? "This customer has changed meanwhile" : change.endsAt?.(values) <= latest.now && "The end that you chose has passed";
     if (!title) return;
@@ -48,7 +55,16 @@ function contentFor(customer, describe) {
     throw new Outdated(next, el("div", { class: "banner warn" }, el("b", {}, title), items.length > 0 && el("ul", {}, items),
       text("Your change has not been made.", next.act && " What follows is up to date. Confirm again if you still want it.")));
   }
-  return {
+  // explain throws a change's error, with the present state unless it is certain that nothing has changed.
+  async function explain(error) {
+    mayBeMade ||= mayHaveRun(error);
+    const present = await customer.reload().catch((failure) => failure), isKnown = !(present instanceof Error);
+    const hasChanged = isKnown && isChanged(present); // as when only the second of two commands has failed
+    if (!mayHaveRun(error) && !hasChanged) throw error;
+    // While nothing differs, it is safe to confirm again: the server takes only a change of what the dialog has seen.
+    throw new Outdated(hasChanged ? { title: change.title } : content, doubt(error, isKnown ? customerState(present) : present));
+  }
+  const content = {
     ...change,
     check,
     preview: change.preview ?? ((values) => preview(customer, change.commands(values))),
@@ -56,10 +72,12 @@ function contentFor(customer, describe) {
       const commands = change.commands(values);
       if (commands.length === 0) throw new Error("That would change nothing.");
       for (let tries = 0; tries < maxTries; tries++) {
-        if (await latest.change(commands)) return change.done(values);
+        if (await latest.change(commands).catch(explain)) return change.done(values);
+        mayBeMade = true;
         await check(values);
       }
       throw new Error("This customer keeps changing, so your change has not been made. Try again.");
     },
   };
+  return content;
 }

@@ -67,11 +67,12 @@ function customerOf(usage, { db, callPlan = "", find, refresh }) {
     // change sends commands, unless the assignments are no longer those of this usage. It returns whether it has.
     async change(commands) {
       const request = { ID: usage.id, DB: db, Version: usage.version, Policy: usage.policies[0]?.policy, Commands: commands };
-      try {
-        return !(await post("change", request, commands[0][0])).outdated;
-      } finally {
-        await this.refresh();
-      }
+      const { outdated } = await post("change", request, commands[0][0]).catch((error) => {
+        this.refresh(); // not awaited, since a server that hangs would delay the error
+        throw error;
+      });
+      await this.refresh();
+      return !outdated;
     },
   };
 }

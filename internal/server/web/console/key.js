@@ -1,9 +1,10 @@
 // Reading and resetting a key, whose limit only its callers know.
-import { ask, post } from "./api.js";
-import { openDialog } from "./dialog.js";
+import { ask, mayHaveRun, post } from "./api.js";
+import { openDialog, Outdated } from "./dialog.js";
 import { $, el, name, onSubmit, show, showFacts } from "./dom.js";
+import { doubt } from "./doubt.js";
 import { exact, verdictLine } from "./format.js";
-import { keySummary, kinds } from "./key-view.js";
+import { keySummary, keyVerdict, kinds } from "./key-view.js";
 import { server } from "./server.js";
 
 let search, key; // what is on show
@@ -57,19 +58,23 @@ function showCheck() {
 function reset({ refresh }, { name: keyName, state: { kind, db } }) {
   const [verb, done] = kind === "string" ? ["Delete", "deleted"] : ["Reset", "reset"];
   const subject = [name(keyName), (db > 0 || server.hasDatabases) && ` in database ${db}`];
-  openDialog({
+  const content = {
     title: [`${verb} the key `, subject, "?"],
     body: el("p", {}, kinds[kind].effect ?? "This deletes the key, so its limit starts with nothing used.", " It cannot be undone."),
     verb: `${verb} key`,
     isDestructive: true,
     async act() {
-      const { reply: deleted } = await ask(["DEL", keyName], { DB: db }).catch((error) => {
-        throw error.isUnanswered ? new Error(`${error.message} The key may or may not be ${done}.`) : error;
+      const { reply: deleted } = await ask(["DEL", keyName], { DB: db }).catch(async (error) => {
+        if (!mayHaveRun(error)) throw error;
+        refresh();
+        const present = await readKey({ id: keyName, keyDB: db }).then((now) => [keyVerdict(now).title], (failure) => failure);
+        throw new Outdated(content, doubt(error, present));
       });
       await refresh();
       return ["The key ", subject, deleted ? ` is ${done}.` : " was gone already."];
     },
-  });
+  };
+  openDialog(content);
 }
 
 onSubmit($("inspect"), () => {
