@@ -5,10 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/rule/limitstate"
-	"github.com/cellserver/cellserver/internal/rule/notation"
 )
 
 // This file tells what a change costs a customer. It has the server's own resolver choose the limits
@@ -55,7 +53,7 @@ func (e *estimator) costs(before, after []assignment) []cost {
 	}
 	// A temporary plan only puts a downgrade off.
 	e.compare(lastingOnly(before), lastingOnly(after), func(was, is *policy.Limit) {
-		if allowsLess(was, is) {
+		if policy.AllowsLess(was, is) {
 			costs = append(costs, costOf(downgrade, was, is))
 		}
 	})
@@ -147,31 +145,4 @@ func stored(all []assignment) (as policy.Assignments) {
 	}
 	limitstate.SortAssignments(as)
 	return as
-}
-
-// allowsLess reports whether a limit is stricter than the one that it replaces, which may be nil.
-func allowsLess(was, is *policy.Limit) bool {
-	switch {
-	case is.NeverRefuses:
-		return false
-	case was == nil || was.NeverRefuses:
-		return true
-	case !was.Rule.Window && !is.Rule.Window && is.Rule.Burst < was.Rule.Burst:
-		return true
-	}
-	return float64(is.Rule.Count)*seconds(was.Rule) < float64(was.Rule.Count)*seconds(is.Rule)
-}
-
-var calendarDays = [...]float64{gcra.Day: 1, gcra.Week: 7, gcra.Month: 30, gcra.Year: 360}
-
-// seconds returns the length of a rule's period, by which counts in different periods compare. A year
-// has twelve months, so that yearly billing of the same amount is no downgrade either way.
-func seconds(r notation.Rule) float64 {
-	switch {
-	case r.Concurrent:
-		return 1
-	case r.Calendar != nil:
-		return calendarDays[r.Calendar.Period] * 24 * 60 * 60
-	}
-	return r.Period.Seconds()
 }

@@ -27,6 +27,7 @@ type previewAnswer struct {
 	Refused []newRefusal  `json:"refused"`
 	TopUps  []topUpChange `json:"top_ups"`
 	Rule    string        `json:"rule,omitempty"` // of an override among the commands, in words
+	Lowers  bool          `json:"lowers"`         // that override allows less than the limit that it hides
 }
 
 // A newCount is a limit whose usage does not carry over.
@@ -115,6 +116,9 @@ func previewChange(before customer, r previewRequest) (answer previewAnswer, err
 		old, limits := before.limits(p, r.CallPlan), after.limits(p, r.CallPlan)
 		for _, l := range limits {
 			was, _ := policy.Named(old, []byte(l.Name))
+			if answer.Rule != "" && was != nil && policy.AllowsLess(was, l) {
+				answer.Lowers = true
+			}
 			keepsCounter := was != nil && policy.SameCounter(was, l)
 			if was != nil && !keepsCounter && !after.isReset {
 				answer.Anew = append(answer.Anew, newCount{p.Name + " " + l.Name, describe.Rule(was.Rule), describe.Rule(l.Rule)})

@@ -12,7 +12,7 @@ export function ending(label, ms) {
   return { label, at, detail: moment(at), words: ["EXAT", String(at / 1000)] };
 }
 
-const isTemporary = ({ ends_at }) => ends_at !== null;
+export const isTemporary = ({ ends_at }) => ends_at !== null;
 
 // nothingLeft is the dialog for a change that has been made meanwhile.
 export const nothingLeft = (title) => ({ title, body: text("There is nothing left to do.") });
@@ -46,7 +46,7 @@ export const liftBan = (customer, policy) => openChange(customer, ({ id, policie
 
 // endTemporary ends a temporary plan or override now.
 export const endTemporary = (customer, assignment) => openChange(customer, ({ id, assignments }) => {
-  const { kind, policy, limit } = assignment, what = kind === "plan" ? "temporary plan" : "raise";
+  const { kind, policy, limit } = assignment, what = kind === "plan" ? "temporary plan" : "temporary limit";
   const title = [`End the ${what} for `, name(id), "?"], present = assignments.filter(isAbout(assignment)).find(isTemporary);
   if (!present) return nothingLeft(title);
   return {
@@ -150,41 +150,5 @@ export const changeBillingDay = (customer) => openChange(customer, ({ id, cycle 
       return [day ? ["CL.ASSIGN", "CYCLE", zone.trim() ? `${begins}@${zone.trim()}` : begins] : ["CL.UNASSIGN", "CYCLE"]];
     },
     done: ({ day }) => [name(id), day ? ` has the billing day ${day}.` : " has no billing day."],
-  };
-});
-
-// changePlan is about the lasting plan. It opens with choices that change nothing, so a trial neither ends nor
-// becomes lasting unless that is chosen.
-export const changePlan = (customer) => openChange(customer, ({ id, assignments, plans, plansError }) => {
-  const title = ["Change the plan of ", name(id)];
-  if (plansError) return { title, body: text("The plans cannot be listed. ", plansError.message) };
-  const isPlan = ({ kind }) => kind === "plan";
-  const temporary = assignments.filter(isPlan).find(isTemporary), lasting = assignments.find((a) => isPlan(a) && !isTemporary(a))?.value ?? "";
-  const options = [...new Set(["", ...plans, lasting])].map((plan) => el("option", { value: plan, selected: plan === lasting && "" },
-    !plan ? "No plan (standard limits)" : plans.includes(plan) ? plan : `${plan} (not in the policy file)`));
-  const fates = temporary && [
-    { label: "Keep it", detail: `It hides the lasting plan until ${moment(temporary.ends_at * 1000)}.` },
-    { label: "End it now", detail: "The lasting plan applies at once." },
-  ];
-  const keeps = (fate) => Boolean(temporary) && fate === "0";
-  return {
-    title,
-    body: [
-      el("label", {}, temporary ? "Lasting plan" : "Plan", el("select", { id: "new-plan", name: "plan" }, options)),
-      temporary && choice(`The temporary plan ${temporary.value}`, "fate", fates),
-      !temporary && text("The plan applies at once and has no end."),
-      assignments.some(({ kind }) => kind === "limit")
-        && text("This customer's temporary and custom limits still take precedence, even where the plan allows more."),
-    ],
-    verb: "Change plan",
-    dependsOn: isPlan,
-    commands({ plan, fate }) {
-      const ends = temporary && !keeps(fate);
-      if (!plan && (ends || lasting)) return [["CL.UNASSIGN", "PLAN", ...(keeps(fate) ? ["LASTING"] : [])]];
-      // The command that ends the temporary plan takes any name in the policy file. With the chosen one, both fail if it has gone.
-      const known = plans.includes(plan) ? plan : plans[0];
-      return [plan !== lasting && ["CL.ASSIGN", "PLAN", plan], ends && ["CL.ASSIGN", "PLAN", known, "EXAT", "1"]].filter(Boolean);
-    },
-    done: ({ plan, fate }) => [name(id), plan ? ` has the plan ${plan}` : " has no plan", keeps(fate) ? " once the temporary one ends." : "."],
   };
 });

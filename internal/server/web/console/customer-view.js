@@ -1,9 +1,10 @@
 // What the page shows of a customer. `customer` is the answer of /customer, with the functions that
 // customer.js adds.
-import { block, changeBillingDay, changePlan, endTemporary, erase, liftBan, remove, reset, unblock } from "./actions.js";
+import { block, changeBillingDay, endTemporary, erase, liftBan, remove, reset, unblock } from "./actions.js";
 import { fragmentOf } from "./address.js";
 import { button, el, name } from "./dom.js";
 import { assignmentEnd, assignmentText, billingDay, exact, moment, plural, until, wait, verdictLine } from "./format.js";
+import { changePlan } from "./plan.js";
 import { mayRaise, raise } from "./raise.js";
 
 const tag = (text, tone = "") => el("span", { class: "tag " + tone }, text);
@@ -91,7 +92,7 @@ function limitRow(customer, policy, limit) {
       el("p", { class: "usage" }, el("span", {}, used), " ", el("span", { class: "note" }, resetText(customer, limit)))),
     el("div", { class: "buttons" },
       mayRaise(limit) && (limit.takes_extra || !temporary) && action(customer, "Raise", () => raise(customer, policy.policy, limit.name), subject),
-      temporary && action(customer, "End raise", () => endTemporary(customer, temporary), subject)));
+      temporary && action(customer, "End early", () => endTemporary(customer, temporary), subject)));
 }
 
 function resetText({ now }, { used, resets, lease_ms, reset_after_ms: ms }) {

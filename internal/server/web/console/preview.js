@@ -33,15 +33,16 @@ function topUpText({ amount, is_suspended, is_later, rule, old_end, new_end }) {
 
 // preview returns what to know before sending these commands for a customer. It throws if they are invalid.
 export async function preview({ id, db, callPlan }, commands) {
-  let anew, refused, top_ups, rule;
+  let anew, refused, top_ups, rule, lowers;
   try {
-    ({ anew, refused, top_ups, rule } = await post("preview", { ID: id, DB: db, CallPlan: callPlan, Commands: commands }, "CL.POLICY|LIST"));
+    ({ anew, refused, top_ups, rule, lowers } = await post("preview", { ID: id, DB: db, CallPlan: callPlan, Commands: commands }, "CL.POLICY|LIST"));
   } catch (error) {
     if (error.code !== "NOPERM") throw error;
     return banner("warn", "This may start a new count, or refuse calls", el("p", {}, "The console cannot tell. ", error.message));
   }
   return [
     rule && el("p", {}, "That is ", el("b", {}, rule), "."),
+    lowers && banner("warn", "This lowers the limit", el("p", {}, "The customer gets a lower rate or a smaller burst than now.")),
     refused.length > 0 && banner("bad", "Calls will be refused at once", list(refused, refusalText)),
     top_ups.length > 0 && banner("warn", top_ups.some(({ is_suspended }) => is_suspended) ? "This suspends a top-up" : "This moves the end of a top-up", list(top_ups, topUpText)),
     anew.length > 0 && banner("warn", "This starts a new count",

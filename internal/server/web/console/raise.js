@@ -39,7 +39,7 @@ export const raise = (opened, policyName, limitName) => openChange(opened, (cust
   const own = customer.assignments.filter(isOwn);
   // An override offers only its end, so raises never multiply.
   if (!limit.takes_extra && own.some(({ kind, ends_at }) => kind === "limit" && ends_at !== null)) {
-    return { title, body: introduce(policy, limit, "That is a raise already. End it first if you want another.") };
+    return { title, body: introduce(policy, limit, "That is a temporary limit already. End it first if you want another.") };
   }
   const details = limit.takes_extra ? topUp(customer, policy, limit, own.find(({ kind }) => kind === "extra")) : override(customer, policy, limit);
   return { title, verb: "Raise limit", dependsOn: (a) => a.kind === "plan" || isOwn(a), ...details };
@@ -78,18 +78,21 @@ function topUp(customer, policy, limit, present) {
   };
 }
 
+// Any rule can be typed, also a lower one, so no word here calls it a raise.
 function override(customer, policy, limit) {
   const ends = endsOf(customer, limit);
   const commands = ({ rule, end }) => [["CL.ASSIGN", "LIMIT", policy.policy, limit.name, rule.trim(), ...ends[end].words]];
   return {
+    title: ["Set a temporary limit for ", name(customer.id)],
     body: [
-      introduce(policy, limit, "While the raise lasts, it hides any plan's limit, even a higher one."),
-      field("Raise it to", "rule", limit.doubled),
-      choice("The raise ends", "end", ends),
+      introduce(policy, limit, "While the new limit lasts, it hides any plan's limit, even a higher one."),
+      field("New limit", "rule", limit.doubled),
+      choice("The new limit ends", "end", ends),
     ],
+    verb: "Set limit",
     endsAt: ({ end }) => ends[end].at,
     preview: (values) => values.rule.trim() && preview(customer, commands(values)),
     commands,
-    done: ({ end }) => ["The limit of ", name(customer.id), ` is raised until ${ends[end].detail}.`],
+    done: ({ rule, end }) => ["The limit of ", name(customer.id), ` is ${rule.trim()} until ${ends[end].detail}.`],
   };
 }

@@ -97,7 +97,7 @@ func TestConsoleSupport(t *testing.T) {
 	if p.count(`[aria-label="Raise: api minute"]`) != "0" {
 		t.Error("a raise can be raised")
 	}
-	p.press("policies", "End raise: api minute")
+	p.press("policies", "End early: api minute")
 	p.shows("dialog-preview", "api minute: 200 per minute (40 at once) becomes 100 per minute (20 at once)")
 	p.confirm()
 	p.press("assignments", "Remove: tokens month: 1,100,000 per month")

@@ -56,7 +56,7 @@ func TestConsoleDialogsOverwriteNothing(t *testing.T) {
 		{"", "assignments", "End: Plan pro", "ASSIGN acme PLAN max EX 86400", "Now: Plan max", "plan max ends now"},
 		{"", "assignments", "End: Plan max", "UNASSIGN acme PLAN", "No longer: Plan max", "nothing left to do"},
 		{"", "summary", "Billing day", "ASSIGN acme CYCLE 15", "Now: Billing day 15", ""},
-		{"", "policies", "Raise: api minute", "ASSIGN acme LIMIT api minute 900/1m EX 86400", "Now: api minute: 900 per minute", "a raise already"},
+		{"", "policies", "Raise: api minute", "ASSIGN acme LIMIT api minute 900/1m EX 86400", "Now: api minute: 900 per minute", "a temporary limit already"},
 		{"", "summary", "Block", "ASSIGN acme BLOCK EX 86400", "Now: Blocked, until", ""},
 		{"", "summary", "Unblock", "ASSIGN acme BLOCK", "Now: Blocked, with no end", ""},
 		{"ASSIGN acme EXEMPT EX 86400", "assignments", "Remove: Exempt from all limits", "ASSIGN acme EXEMPT", "Now: Exempt", ""},

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cellserver/cellserver/internal/server/drift"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
@@ -128,6 +129,70 @@ func TestConsoleFollowsACustomer(t *testing.T) {
 	p.confirm()
 	p.shows("verdict", "No policy has anything stored for this ID")
 	c.expect("DBSIZE", "0")
+}
+
+// TestConsoleGivesAPlanAnEnd: a trial leaves the lasting plan in place, and an end for the lasting plan cancels it.
+func TestConsoleGivesAPlanAnEnd(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	s := startServer(t, withPlanPolicies(t))
+	c := dial(t, s)
+	c.expect("CL.ASSIGN acme PLAN pro", "OK")
+	p := openConsoleAsSupport(t, s)
+	p.Call("Emulation.setTimezoneOverride", map[string]any{"timezoneId": "Asia/Tokyo"})
+	p.find("acme")
+	choose := func(plan string, end int, typed string) {
+		p.press("summary", "Change plan")
+		p.enter("new-plan", plan)
+		p.Eval(fmt.Sprintf(`document.querySelector('dialog [name="end"][value="%d"]').click()`, end))
+		p.enter("end-time", typed)
+	}
+	const in14Days, atAnotherTime = 2, 3
+	choose("", in14Days, "")
+	p.confirmFails("Only a plan of the policy file can have an end.")
+	for _, typed := range []string{"", "2020-01-01T00:00"} {
+		choose("max", atAnotherTime, typed)
+		p.confirmFails("Enter a date and a time in the future.")
+	}
+
+	choose("max", in14Days, "")
+	p.shows("dialog-preview", "the plan max until ", "and then the plan pro.")
+	p.confirm()
+	p.shows("plan", "Plan max", "(14 days from now)", "It hides the lasting plan pro")
+
+	end := time.Date(frozenTime(t).Year()+2, 3, 15, 18, 30, 0, 0, time.FixedZone("Tokyo", 9*3600))
+	choose("pro", atAnotherTime, end.Format("2006-01-02T15:04"))
+	p.shows("dialog-preview", "and then no plan. This replaces the temporary plan max.")
+	p.lacks("Keep it")
+	p.fitsWidths()
+	p.confirm()
+	want := fmt.Sprintf(`"value" "pro" "ends_at" %d `, end.Unix())
+	if usage := c.run("CL.USAGE acme"); strings.Count(usage, `"kind" "plan"`) != 1 || !strings.Contains(usage, want) {
+		t.Errorf("after a cancellation: %s, want only the plan with %s", usage, want)
+	}
+}
+
+// TestConsoleSaysThatARaiseLowers: a lower rate, a longer period and a smaller burst all do.
+func TestConsoleSaysThatARaiseLowers(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	s := startServer(t, withPlanPolicies(t))
+	p := openConsole(t, s)
+	p.find("acme")
+	p.press("policies", "Raise: api minute") // 100/1m burst 20
+	for rule, want := range map[string]bool{
+		"5/1m": true, "200/1h": true, "200/1m burst 10": true, "0/1m": true, "1000/day": true,
+		"100/1m burst 20": false, "100/1m": false, "20/1s": false, "unlimited/day": false,
+	} {
+		p.enter("rule", rule)
+		if got := p.previewed(); strings.Contains(got, "This lowers the limit") != want || p.text("dialog-error") != "" {
+			t.Errorf("for %s the dialog says %q and %q, want a warning: %v", rule, got, p.text("dialog-error"), want)
+		}
+	}
+	p.enter("rule", "5/1m")
+	p.confirm()
+	p.shows("done", "The limit of acme is 5/1m until ")
+	p.lacks("raised", "End raise")
 }
 
 // TestConsoleCustomerAddress: an address leads to the same customer in another browser tab, after a
