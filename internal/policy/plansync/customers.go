@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/cellserver/cellserver/internal/policy/describe"
 )
 
 const (
@@ -162,6 +164,9 @@ func (t *table) identify(r row) (id string, err error) {
 func (e entry) customer(kinds, plans []string) (c customer, err error) {
 	if e.fault != "" {
 		return c, errors.New(e.fault)
+	}
+	if (e.plan != "" || e.cycle != "") && describe.HashedID.MatchString(e.id) { // the plan would go to a caller of that name
+		return c, fmt.Errorf("%s is only the console's hash of a long id: write the whole id in its place", quote(e.id))
 	}
 	c = customer{line: e.line, id: e.id, values: make([]string, len(kinds))}
 	for i, kind := range kinds {

@@ -164,3 +164,14 @@ func TestProtectedIDs(t *testing.T) {
 		}
 	}
 }
+
+// TestHashedID: the console lists a long ID by its hash, with empty cells. A plan in that row would reach another caller.
+func TestHashedID(t *testing.T) {
+	row := "id,plan\ncl:{abc}(" + strings.Repeat("0f", 24) + "),"
+	if _, err := read(row + "\n"); err != nil {
+		t.Errorf("the row as it was downloaded gives %v", err)
+	}
+	if _, err := read(row + "pro\n"); err == nil || !strings.Contains(err.Error(), "write the whole id") {
+		t.Errorf("the row with a plan gives %v, want an error that asks for the whole id", err)
+	}
+}
