@@ -8,9 +8,10 @@ const (
 	// offsetStep is what the offsets of all time zones are multiples of, and so is the move of an end.
 	offsetStep = uint64(15 * time.Minute)
 
-	// maxMove covers every change of a zone's rules short of a jump across the date line. It is also less
+	// MaxMove covers every change of a zone's rules short of a jump across the date line. It is also less
 	// than half of the 10 hours that part an end from any number of the period before or after.
-	maxMove = uint64(4 * time.Hour)
+	MaxMove = 4 * time.Hour
+	maxMove = uint64(MaxMove)
 )
 
 // movedCount returns the count in a live number that was stored for another end of this window, or 0

@@ -16,6 +16,7 @@ type Hasher struct {
 
 	tagBits  uint64 // those of a hash that depend on the key's hash tag alone
 	keyShift uint8  // by which the hash of the whole key makes room for them
+	isByStem bool
 }
 
 // NewHasher returns a Hasher with a fresh seed, for a keyspace of one shard.
@@ -30,13 +31,25 @@ func sumAlone(seed maphash.Seed, key []byte) uint64 {
 
 // ForShards returns the Hasher for a keyspace of several shards: it sends all keys with the same hash slot, and so all with the same
 // hash tag, to the same shard. With one shard they are together anyway, and nobody need search keys for tags.
-func (h Hasher) ForShards() Hasher { return Hasher{h.seed, sumByTag, shardBits, 0} }
+func (h Hasher) ForShards() Hasher { return Hasher{seed: h.seed, sum: sumByTag, tagBits: shardBits} }
+
+// ByStem returns a Hasher that hashes only the stem of a key, so that Table.EachWith finds the keys that share one. A stem
+// is a prefix that includes the key's hash tag. The caller must bound the number and size of the keys with one stem.
+func (h Hasher) ByStem(stem func(key []byte) []byte) Hasher {
+	sum := h.sum
+	h.sum = func(seed maphash.Seed, key []byte) uint64 { return sum(seed, stem(key)) }
+	h.isByStem = true
+	return h
+}
+
+// IsByStem reports whether the Hasher comes from ByStem.
+func (h *Hasher) IsByStem() bool { return h.isByStem }
 
 // Sum returns the hash of key. All 64 bits are good.
 func (h Hasher) Sum(key []byte) uint64 { return h.sum(h.seed, key) }
 
 // SumBeside is Sum for a key with the same hash tag as the key whose hash is sibling. It does not have
-// to find the tag or to hash it. The key must not be a ticket's.
+// to find the tag or to hash it. The key must not be a ticket's. After ByStem, key is the stem.
 func (h *Hasher) SumBeside(sibling uint64, key []byte) uint64 {
 	return sibling&h.tagBits | maphash.Bytes(h.seed, key)>>(h.keyShift%64)&^h.tagBits
 }
@@ -58,7 +71,7 @@ func sumByTag(seed maphash.Seed, key []byte) uint64 {
 // have one tag.
 func (h Hasher) ForSlots() Hasher {
 	const shift = 16 + slotPositionBits
-	return Hasher{h.seed, sumBySlot, ^(^uint64(0) >> shift), shift}
+	return Hasher{seed: h.seed, sum: sumBySlot, tagBits: ^(^uint64(0) >> shift), keyShift: shift}
 }
 
 // slotPositionBits is how many bits of the slot a position begins with.

@@ -53,3 +53,32 @@ func (s *Strings) ScanSegmentAt(hash uint64, visit Visitor) (next uint64) {
 
 // InOneSegment reports whether two hashes have the same segment.
 func (s *Strings) InOneSegment(a, b uint64) bool { return s.table.segmentOf(a) == s.table.segmentOf(b) }
+
+// EachWith visits the entries that are alive at now and have exactly that hash. place is as for EntryAt. Without such an
+// entry, it costs about as much as a lookup that finds nothing. visit must not use the table.
+func (t *Table) EachWith(place *Place, hash uint64, now int64, visit Visitor) {
+	var located Place
+	if place == nil || !place.isFor(t, hash) {
+		place = &located
+		t.locate(place, hash)
+	}
+	s, g := place.segment, place.group
+	for p := s.home(hash); ; g = s.at(p) {
+		for m := g.matching(tagOf(hash)) & g.full(); m != 0; m = m.rest() {
+			if value := g.values[m.first()]; value > now {
+				record := g.record(m.first())
+				if key := s.arena.key(record, &t.keyScratch); t.hash(key) == hash {
+					visit(key, value, t.dataOf(s, record))
+				}
+			}
+		}
+		if p = s.next(p); !g.passed() || p.steps == len(s.groups)*groupsPerBlock {
+			return
+		}
+	}
+}
+
+// EachWith is Table.EachWith.
+func (s *Strings) EachWith(hash uint64, now int64, visit Visitor) {
+	s.table.EachWith(nil, hash, now, visit)
+}

@@ -228,6 +228,7 @@ func (e *Engine) Store(key Key, tatNanos int64) {
 // StoreLeveled is Store for a caller who knows the key's level.
 func (e *Engine) StoreLeveled(key Key, tatNanos int64, level eviction.Level) {
 	e.NoteKey(&key)
+	e.boundSiblings(&key, true)
 	e.recent.Note(key.Hash)
 	if before, isStored := e.put(&key, e.find(&key), tatNanos, level); isStored {
 		e.sampleSettled(&key, before, tatNanos)

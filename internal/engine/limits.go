@@ -52,7 +52,12 @@ func CheckKeys(requests []Request) error {
 // ThrottleAll applies one call of several limits and returns the outcome of each request. If one limit refuses, nothing changes, and
 // the others answer what is there. An error changes nothing; its text is the reply. The decisions are good until the next call.
 func (e *Engine) ThrottleAll(requests []Request) ([]gcra.Decision, error) {
-	decisions, err := e.ProbeAll(requests)
+	return e.ThrottleCounters(requests, IgnoreSiblings)
+}
+
+// ThrottleCounters is ThrottleAll for the counters of policies.
+func (e *Engine) ThrottleCounters(requests []Request, siblings SiblingMode) ([]gcra.Decision, error) {
+	decisions, err := e.probeAll(requests, siblings)
 	if err != nil {
 		return nil, err
 	}
@@ -90,6 +95,10 @@ func (e *Engine) ThrottleAll(requests []Request) ([]gcra.Decision, error) {
 
 // ProbeAll returns what ThrottleAll would, and changes nothing.
 func (e *Engine) ProbeAll(requests []Request) ([]gcra.Decision, error) {
+	return e.probeAll(requests, IgnoreSiblings)
+}
+
+func (e *Engine) probeAll(requests []Request, siblings SiblingMode) ([]gcra.Decision, error) {
 	if err := CheckKeys(requests); err != nil {
 		return nil, err
 	}
@@ -98,8 +107,12 @@ func (e *Engine) ProbeAll(requests []Request) ([]gcra.Decision, error) {
 	}
 	decisions, refused := e.decisions[:len(requests)], false
 	for i := range requests {
-		if err := e.Decide(&requests[i], &decisions[i]); err != nil {
+		r, misses := &requests[i], e.stats.Misses
+		if err := e.Decide(r, &decisions[i]); err != nil {
 			return nil, err
+		}
+		if isMissing := e.stats.Misses != misses; isMissing && siblings == StopAtSiblings && e.hasSibling(r) {
+			return nil, ErrSibling
 		}
 		refused = refused || decisions[i].Limited
 	}

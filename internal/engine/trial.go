@@ -223,6 +223,17 @@ func (w *write) tell(isKept bool) {
 	}
 }
 
+// Suppose runs a function whose writes all get room, and then undoes them. No sink hears of them, so a command that only
+// reads can see what a write would make of the keys. It may run during another trial.
+func (e *Engine) Suppose(do func()) {
+	outer, t := e.trial, Trial{shortage: ForNewKeys, mode: excused}
+	t.Join(e)
+	do()
+	t.hasFailed = t.HasWrites()
+	t.End()
+	e.trial = outer
+}
+
 // IfRoom runs writes that a call can do without. During a trial, those that lack room are left out, and
 // it returns false.
 func (e *Engine) IfRoom(writes func()) (isWritten bool) {

@@ -173,6 +173,7 @@ func (e *Engine) StoreVerbatimLeveled(key Key, value []byte, expiryMillis int64,
 		return
 	}
 	e.NoteKey(&key)
+	e.boundSiblings(&key, false)
 	e.recent.Note(key.Hash)
 	e.storeString(&key, e.stringEntry(&key), value, expiryMillis, level, e.sinks)
 }

@@ -24,13 +24,14 @@ const (
 // Notes are kept among the assignments, but are the server's own, and nobody is shown them. They are
 // temporary, and their times are Unix ms.
 const (
-	grantedSubject = "g" // followed by policy:limit@end; "largest-sum series" of an extra with that EXAT
-	missedSubject  = "m" // followed by policy:limit; "since until period", when it had another counter
+	grantedSubject = "g"  // followed by policy:limit@end; "largest-sum series" of an extra with that EXAT
+	startSubject   = "m"  // followed by policy:limit; the value is in start.go
+	endSubject     = "m@" // followed by an assignment's subject; the value is in ended.go
 )
 
 // IsNote reports whether an assignment is one of the server's own notes.
 func IsNote(a limitstate.Assignment) bool {
-	return len(a.Subject) > 0 && (a.Subject[0] == grantedSubject[0] || a.Subject[0] == missedSubject[0])
+	return len(a.Subject) > 0 && (a.Subject[0] == grantedSubject[0] || a.Subject[0] == startSubject[0])
 }
 
 // LimitSubject returns the subject of an override.
@@ -111,8 +112,13 @@ func (as Assignments) Without(subject string) Assignments {
 // WithoutNotes returns a copy with only what commands have assigned.
 func (as Assignments) WithoutNotes() Assignments { return slices.DeleteFunc(slices.Clone(as), IsNote) }
 
+// OnlyUsageNotes returns a copy with only the notes that belong to the usage: those on starts and on ends.
+func (as Assignments) OnlyUsageNotes() Assignments {
+	return slices.DeleteFunc(slices.Clone(as), func(a limitstate.Assignment) bool { return !bytes.HasPrefix(a.Subject, []byte(startSubject)) })
+}
+
 // Fit returns a copy with no more than an identity can have, and false if dropping notes does not suffice.
-// Those on refunds go first, since the others keep a top-up from being granted twice. Then the earliest end goes.
+// Those on counts go first, since the others keep a top-up from being granted twice. Then the earliest end goes.
 func (as Assignments) Fit() (_ Assignments, fits bool) {
 	excess := max(0, limitstate.CountStored(as)-limitstate.MaxAssignments)
 	notes := slices.DeleteFunc(slices.Clone(as), func(a limitstate.Assignment) bool { return !IsNote(a) })

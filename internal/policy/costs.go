@@ -109,8 +109,11 @@ func (c *costs) addPlan(plan string, was, is *Policy) {
 			c.add("%s loses fail closed, so clients admit calls in an outage", limit)
 		}
 		var effects []string
-		if effect := effectOnUsage(before.Rule, after.Rule); effect != "" {
-			effects = append(effects, "it "+effect+effectOnTopUps(before.Rule, after.Rule))
+		if startsNewCount(before.Rule, after.Rule) {
+			effects = append(effects, "it starts a new count")
+		}
+		if suspendsTopUps(before.Rule, after.Rule) {
+			effects = append(effects, "its top-ups no longer apply")
 		}
 		if effect := effectOnCallers(before.Rule, after.Rule); effect != "" && !after.Shadow {
 			effects = append(effects, "it "+effect)
@@ -139,32 +142,20 @@ func stopsFailingClosed(name []byte, was, is []*Limit) bool {
 	return before != nil && after != nil && before.Fail == "closed" && after.Fail != "closed"
 }
 
-// effectOnUsage returns the verb phrase for what a limit does when one rule takes the place of another,
-// or "" if no usage is lost.
-func effectOnUsage(before, after notation.Rule) string {
-	hasNoRate := func(r notation.Rule) bool { return !r.Window && (r.Count == 0 || r.Unlimited) }
-	switch same := sameShape(before, after); {
-	case same && before.NamesDay != after.NamesDay:
-		return "starts a new count for customers with a billing day"
-	case same, hasNoRate(before): // such a bucket holds no usage
-		return ""
-	case before.Window || after.Window:
-		return "starts a new count"
-	case hasNoRate(after):
-		return ""
-	}
-	return "starts with a full bucket"
+// startsNewCount reports whether a limit's usage stays behind when one rule takes the place of another.
+func startsNewCount(before, after notation.Rule) bool {
+	holdsNoUsage := !before.Window && (before.Count == 0 || before.Unlimited)
+	return before.Window != after.Window && !holdsNoUsage
 }
 
-// effectOnTopUps returns what follows effectOnUsage if top-ups are lost with the count. A top-up on a
-// calendar limit belongs to one period of one counter, and an edit of the file does not move it. Any other
-// applies to all windows outside the calendar.
-func effectOnTopUps(before, after notation.Rule) string {
+// suspendsTopUps reports whether a limit's top-ups cease to apply when one rule takes the place of another. Those on a calendar
+// limit follow it to any period that is not of a shorter kind. Any other applies to all windows outside the calendar.
+func suspendsTopUps(before, after notation.Rule) bool {
 	switch {
-	case !before.Window, before.Calendar == nil && after.Calendar == nil && after.Window:
-		return ""
-	case sameShape(before, after):
-		return " and their top-ups no longer apply"
+	case !before.Window:
+		return false
+	case before.Calendar == nil:
+		return !after.Window || after.Calendar != nil
 	}
-	return " and its top-ups no longer apply"
+	return after.Calendar == nil || after.Calendar.Period < before.Calendar.Period
 }

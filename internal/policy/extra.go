@@ -13,9 +13,9 @@ import (
 	"github.com/cellserver/cellserver/resp"
 )
 
-// An extra is a top-up. One on a calendar limit belongs to one period of one counter: it applies only
-// while the limit has that counter, and ends no later than that period. So no change, not even of the
-// file, can grant it in a second period. Its value is these words, with times in Unix ms:
+// An extra is a top-up. One on a calendar limit belongs to one count: it applies only in the period to
+// which it has followed that count, and ends no later than that period. So no change, not even of the
+// file, can grant it twice. Its value is these words, with times in Unix ms:
 //
 //	amount given-end end period sum gone largest-sum latest-end series [period,end,tokens ...]
 //
@@ -113,11 +113,16 @@ func raises(a *limitstate.Assignment, l *Limit, now int64) (amount []byte, appli
 	case l == nil || !l.Rule.Window:
 		return amount, false
 	case len(period) > 0:
-		return amount, isPeriodOf(period, l)
+		return amount, isPeriodOf(period, l) && !hasEndMoved(a, givenEnd, l.Rule.Calendar, now)
 	case l.Rule.Calendar == nil: // only a calendar can have cut the given end short
 		return amount, number(givenEnd) == a.EndMillis
 	}
 	return amount, a.EndMillis <= endOf(l.Rule.Calendar, now)
+}
+
+// hasEndMoved reports whether an extra was to end with its period, and other zone data has moved that end.
+func hasEndMoved(a *limitstate.Assignment, givenEnd []byte, c *gcra.Calendar, now int64) bool {
+	return c != nil && c.Zone != nil && number(givenEnd) != a.EndMillis && endOf(c, now) != a.EndMillis
 }
 
 func readExtra(a *limitstate.Assignment) extra {

@@ -8,15 +8,6 @@ import (
 	"github.com/cellserver/cellserver/internal/rule/limitstate"
 )
 
-// An Account works out what a change of one identity's assignments does to its top-ups and refunds. Its
-// methods take assignments in the stored order, return them so, and change none that they are given.
-type Account struct {
-	Resolver *Resolver
-	Set      *Set
-	Now      int64              // Unix ns
-	Used     func(*Limit) int64 // the tokens in the identity's counter of that limit
-}
-
 // limitOf returns the limit that an extra is about, as InForce does, or nil if the file lacks it.
 func (ac Account) limitOf(subject []byte, as Assignments) *Limit {
 	policyName, name, _ := ToppedUp(subject)
@@ -145,43 +136,6 @@ func (x *extra) enter(l *Limit, now int64) {
 // isRunningIn reports whether the period is the running one of a limit.
 func (p leftPeriod) isRunningIn(l *Limit, now int64) bool {
 	return p.end > now/nanosPerMilli && isPeriodOf([]byte(p.period), l)
-}
-
-// Follow completes a change of the plan, the billing day or an override. What is unspent of a top-up
-// moves to its limit's new period, and ends with that. It stays behind, suspended, if the new period is
-// of a shorter kind, which would end it early for good, or if its own comes back in time. But it does
-// return to a period that it has left, so that a change can be undone.
-func (ac Account) Follow(before, after Assignments) Assignments {
-	for _, a := range after {
-		if _, _, isExtra := ToppedUp(a.Subject); !isExtra {
-			continue
-		}
-		from, to := ac.limitOf(a.Subject, before), ac.reachable(a.Subject, after)
-		if !ac.applies(&a, from) {
-			continue
-		}
-		x := readExtra(&a)
-		if x.period == "" { // 0.5.0 has stored it, and only now is its period certain
-			x.period, x.series = periodOf(from), ac.Now/nanosPerMilli
-			a = x.assignment(a.Subject)
-			after = after.With(a).withGrant(string(a.Subject), &x)
-		}
-		if to == nil || from.Rule.Calendar == nil || to.Rule.Calendar == nil {
-			continue
-		}
-		returns := slices.ContainsFunc(x.left, func(p leftPeriod) bool { return p.isRunningIn(to, ac.Now) })
-		if to.Rule.Calendar.Period < from.Rule.Calendar.Period && !returns ||
-			slices.ContainsFunc(ac.outlook(&a, after), func(s stage) bool { return ac.applies(&a, s.limit) }) {
-			continue
-		}
-		spent, end := min(x.spendable(), max(0, ac.Used(from)-from.Rule.Count)), endOf(from.Rule.Calendar, ac.Now)
-		if x.leave(spent, end); spent == 0 && to.Rule.Calendar.Period > from.Rule.Calendar.Period {
-			x.left = append(x.left, leftPeriod{x.period, end, 0})
-		}
-		x.enter(to, ac.Now)
-		after = after.With(x.assignment(a.Subject))
-	}
-	return after
 }
 
 // A stage is the limit of an extra from some time on, in Unix ms. The limit is nil if no call meets it.

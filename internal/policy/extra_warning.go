@@ -11,13 +11,13 @@ import (
 	"github.com/cellserver/cellserver/internal/rule/limitstate"
 )
 
-// IsSuspended reports whether an assignment is an extra whose limit has another period than its own.
+// IsSuspended reports whether an assignment is an extra whose limit has a period to which it does not move.
 func (ac Account) IsSuspended(a *limitstate.Assignment, as Assignments) bool {
 	if _, _, isExtra := ToppedUp(a.Subject); !isExtra {
 		return false
 	}
 	l := ac.reachable(a.Subject, as)
-	return l != nil && !ac.applies(a, l)
+	return l != nil && !ac.applies(a, l) && !isStray(a, l, ac.Now)
 }
 
 // Warning returns sentences on all that keeps an identity from getting an extra in full, or "" if nothing
@@ -50,7 +50,7 @@ func (ac Account) Warning(a *limitstate.Assignment, as Assignments) string {
 	}
 	misses := func(l *Limit) bool { return l != nil && !l.Rule.Unlimited && !ac.applies(a, l) }
 	for i, s := range ac.outlook(a, as) {
-		if !misses(s.limit) {
+		if !misses(s.limit) || isStray(a, s.limit, ac.Now) {
 			continue
 		}
 		if i == 0 {

@@ -181,6 +181,7 @@ func (f *file) add(l *Limit, number int) error {
 	p := s.policies[l.Policy]
 	if p == nil {
 		p = &Policy{Name: l.Policy, NameBytes: []byte(l.Policy), Concurrent: l.Rule.Concurrent, plans: map[string][]*Limit{}}
+		p.suffixes = map[string]bool{}
 		s.policies[p.Name], s.Policies = p, append(s.Policies, p)
 	}
 	siblings := p.Limits
@@ -236,6 +237,7 @@ func (f *file) complete(p *Policy) error {
 		f.warn(f.numbers[l], l.doubt(replaced), l.shadowWarning(replaced))
 		l.LowestCount = p.lowestCount(l)
 		l.complete()
+		p.suffixes[l.KeySuffix] = true
 		f.set.Lines = append(f.set.Lines, l.String())
 		f.set.HasCalendar = f.set.HasCalendar || l.Rule.Calendar != nil
 	}
@@ -279,9 +281,9 @@ func (l *Limit) doubt(replaced *Limit) string {
 	if replaced == nil {
 		return fmt.Sprintf("the policy %s has no limit %s to replace, so the plan %s adds one", l.Policy, l.Name, l.Plan)
 	}
-	switch effect := effectOnUsage(replaced.Rule, l.Rule); {
-	case replaced.Rule.Window && effect != "":
-		return fmt.Sprintf("%s differs from %s in more than the count, so a change of plan %s", l.Rule.Stored(), replaced.Rule.Stored(), effect)
+	switch {
+	case replaced.Rule.Window && !l.Rule.Window:
+		return fmt.Sprintf("%s is a bucket, unlike %s, so a change of plan starts a new count", l.Rule.Stored(), replaced.Rule.Stored())
 	case l.Rule.Unlimited && l.Ban > 0 && (l == replaced || replaced.Ban == 0): // a plan may repeat a ban
 		return "an unlimited rule refuses nobody, so its ban applies only under an override"
 	}

@@ -121,9 +121,8 @@ func TestRulesOfSeveralWords(t *testing.T) {
 func TestWarnings(t *testing.T) {
 	for line, want := range map[string]string{
 		"api:team minuet 5/1m\n":           "the policy api has no limit minuet to replace, so the plan team adds one",
-		"api:team month 9/30d window\n":    "9/30d window differs from 10000/month in more than the count, so a change of plan starts a new count",
-		"api:team month unlimited/day\n":   "unlimited/day differs from 10000/month in more than the count, so a change of plan starts a new count",
-		"api:team month 9/month:1\n":       "9/month:1 differs from 10000/month in more than the count, so a change of plan starts a new count for customers with a billing day",
+		"api:team month unlimited/day\n":   "",
+		"api:team month 9/30d\n":           "9/30d is a bucket, unlike 10000/month, so a change of plan starts a new count",
 		"shop tries unlimited/1m ban 1h\n": "an unlimited rule refuses nobody, so its ban applies only under an override",
 		"shop tries 5/1m":                  "the file does not end with a newline, so it may be cut off",
 		"# A plan rep":                     "the file does not end with a newline, so it may be cut off",

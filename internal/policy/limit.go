@@ -16,6 +16,7 @@ type Limit struct {
 	IsAssigned   bool // an override, a billing day or an extra has changed it
 	IsOverride   bool
 	Concurrent   bool       // as in Rule
+	StemBytes    uint8      // the length of Stem
 	LowestCount  uint32     // above 0 that its counter has in any plan, as gcra.Limit takes it
 	Index        int        // in Set.Names; NoIndex for a rule that a call has given
 	Arguments    gcra.Limit // Rule and Extra, as the engine takes them
@@ -29,6 +30,10 @@ type Limit struct {
 
 	Lease   time.Duration // of a place, if the limit is Concurrent
 	Counter []byte        // names the counter in a ticket: KeySuffix without the policy, or a call's rule
+
+	// These come from Set.Succeed, and are 0 in an override.
+	Since int64 // when the line got its counter, or else when the server started, in Unix ns
+	Cut   Cut
 }
 
 // NoIndex is the Index of a limit that is in no policy.
@@ -45,11 +50,16 @@ func (l *Limit) complete() {
 	}
 	l.NeverRefuses, l.Arguments = l.Shadow || rule.Unlimited, rule.Limit()
 	l.Arguments.SolePeriod, l.Concurrent = true, rule.Concurrent
-	suffix := ":" + l.Policy + ":" + l.Name + ":" + shapeOf(l.Rule)
+	stem := ":" + l.Policy + ":" + l.Name + ":"
+	suffix := stem + shapeOf(l.Rule)
+	l.StemBytes = uint8(len(stem))
 	both := string(l.appendReply([]byte(suffix), rule))
 	l.KeySuffix, l.Reply = both[:len(suffix)], both[len(suffix):]
 	l.Counter = []byte(suffix[len(":")+len(l.Policy):])
 }
+
+// Stem returns the part of KeySuffix that is the same under any rule.
+func (l *Limit) Stem() string { return l.KeySuffix[:l.StemBytes] }
 
 // String returns the limit as a canonical line of the file.
 func (l *Limit) String() string {

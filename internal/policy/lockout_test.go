@@ -6,7 +6,7 @@ import (
 )
 
 func TestCostsOfAnotherRule(t *testing.T) {
-	const newPeriod = "it starts a new count and its top-ups no longer apply"
+	const newPeriod = "its top-ups no longer apply"
 	for edit, want := range map[string]string{
 		"1000000/month|0/month":        "it refuses every call",
 		"50000000/month|50/month":      "it allows a tenth or less",
@@ -24,16 +24,16 @@ func TestCostsOfAnotherRule(t *testing.T) {
 		"100/1m|100/1m burst 10":       "it allows a tenth or less at once",
 		"100/1m|100/1m burst 11":       "",
 		"100/1m burst 1000|100/1m":     "it allows a tenth or less at once",
-		"100/1m|100/1h":                "it starts with a full bucket, and it allows a tenth or less",
-		"6000/1h|100/1m":               "it starts with a full bucket",
+		"100/1m|100/1h":                "it allows a tenth or less",
+		"6000/1h|100/1m":               "",
 		"50 concurrent|5 concurrent":   "it allows a tenth or less",
 		"50 concurrent|6 concurrent":   "",
 		"3000/month|11/day":            newPeriod,
 		"3000/month|10/day":            newPeriod + ", and it allows a tenth or less",
 		"9/day|9/1d window":            newPeriod,
 		"9/1d window|9/day":            newPeriod,
-		"9/1h window|9/1h":             newPeriod,
-		"9/1h window|9/2h log":         "it starts a new count",
+		"9/1h window|9/1h":             "it starts a new count, and " + newPeriod,
+		"9/1h window|9/2h log":         "",
 		"9/day|9/day@Etc/UTC":          "",
 		"9/day@Japan|9/day@Asia/Tokyo": "",
 

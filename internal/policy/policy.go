@@ -35,12 +35,14 @@ type Policy struct {
 	BanSuffix string
 	// Concurrent says that its limits are on requests in flight. Otherwise none is.
 	Concurrent bool
+	CutUntil   int64            // the latest Until of its lines' Cuts
 	memory     []unsafe.Pointer // the cache lines that a decision by Limits reads
 
 	Name      string
 	NameBytes []byte              // the same, for tickets
 	plans     map[string][]*Limit // each with the limits that it inherits
 	lines     []*Limit            // of the policy and of all its plans
+	suffixes  map[string]bool     // of the lines' counters
 	names     int                 // that the lines have
 }
 

@@ -13,6 +13,8 @@ type Choice struct {
 	Plan         []byte // whose limits they are, in the case that the call had; nil: the policy's own
 	PlanAssigned bool   // an assignment has chosen Plan, or has kept the call's plan from applying
 	Unknown      bool   // an assignment could not apply, since this node's file lacks it
+
+	HasStrayTopUp bool // a top-up has yet to Follow its limit to another period
 }
 
 // A Resolver applies the order of precedence. The zero Resolver is ready, and one goroutine may use it
@@ -71,6 +73,8 @@ func (r *Resolver) Choose(s *Set, p *Policy, calledPlan []byte, as Assignments, 
 			of, _ := Named(c.Limits, name)
 			if amount, applies := raises(a, of, now); applies && string(amount) != "0" {
 				r.put(&c, r.derive(of, extraSubject, amount, (*Limit).setExtra))
+			} else if isStray(a, of, now) {
+				c.HasStrayTopUp = true
 			} else if of, _ = Named(p.lines, name); of == nil {
 				c.Unknown = true
 			}
@@ -146,6 +150,7 @@ func (r *Resolver) remember(d derivation, l *Limit) *Limit {
 func (l *Limit) setRule(text string) bool {
 	rule, err := notation.ParseInPolicy(text)
 	l.Rule, l.IsOverride, l.LowestCount = rule, true, 1 // any other override may lie under it
+	l.Since, l.Cut = 0, Cut{}
 	return err == nil && rule.Concurrent == l.Concurrent
 }
 

@@ -292,6 +292,7 @@ func inNotation(t *testing.T, _ *client, a *rateAlgorithm) {
 
 // inPolicies gives one limit of one identity each algorithm in turn, so only the key's shape differs.
 func inPolicies(t *testing.T, c *client, a *rateAlgorithm) {
+	mustRun(c, "CL.RESET bob")
 	if got := c.do("CL.ASSIGN", "bob", "LIMIT", "api", "main", a.rule); got != "OK" {
 		t.Fatal(got)
 	}

@@ -132,7 +132,9 @@ func (l *loop) stage(c *call, e *engine.Engine) {
 	case c.command.decide != nil:
 		c.err, c.unwritten = c.command.decide(e, &c.key, &c.limit, c.quantity, &c.decision), unwrittenDecision
 	case c.command == l.server.short[shortCheck] && c.check != nil && l.server.policies.IsPlain(c.check):
-		c.err, c.unwritten = l.server.policies.DecidePlain(c.check), unwrittenCheck
+		if isPlain, err := l.server.policies.DecidePlain(c.check); isPlain {
+			c.err, c.unwritten = err, unwrittenCheck
+		}
 	}
 	if c.err != nil || c.unwritten == nothingUnwritten {
 		c.reply, c.unwritten = l.apply(c, e, c.conn.version, c.reply), nothingUnwritten

@@ -113,7 +113,7 @@ func TestShortChecks(t *testing.T) {
 	})
 
 	s := newStage(t)
-	s.server.policies, _ = policycmd.New(policies, s.server.shards, s.server.log)
+	s.server.policies, _ = policycmd.New(policies, s.server.shards.ForPolicies(), s.server.log, s.server.clock.Now)
 	c, _ := s.join()
 	if err := s.server.acl.SetUser("app", strings.Fields("on nopass ~a* +cl.check")); err != nil {
 		t.Fatal(err)

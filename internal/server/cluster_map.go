@@ -96,6 +96,9 @@ func newShards(c *Config) *shard.Set {
 		newSet = shard.NewForSlots
 	}
 	set := newSet(c.Shards)
+	if c.PolicyFile != "" {
+		set = set.ForPolicies()
+	}
 	set.KeepLongLimits(keepsLongLimits(c))
 	return set
 }

@@ -54,7 +54,7 @@ var ownHandlers = map[string]handler{
 	"cl.settle": onTriples(policycmd.Settle,
 		"<ticket> <ttl_ms> <age_ms> <caller> <limit> <cost> [<caller> <limit> <cost> ...]"),
 	"cl.usage": onIdentity((*policycmd.Service).Usage, "<id> [<policy> ...]").readingTickets(),
-	"cl.reset": onIdentity((*policycmd.Service).Reset, "<id> [<policy> [BAN]]").logged(),
+	"cl.reset": onIdentity((*policycmd.Service).Reset, "<id> [<policy> [BAN | <limit> <used>]]").logged(),
 	"cl.unassign": onIdentity((*policycmd.Service).Unassign,
 		"<id> PLAN [LASTING] | CYCLE | LIMIT <policy> <limit> | EXTRA <policy> <limit> | BLOCK | EXEMPT | ALL").logged(),
 	"cl.assign": onIdentity((*policycmd.Service).Assign,

@@ -111,6 +111,7 @@ func TestCustomersLife(t *testing.T) {
 			CL.ASSIGN a PLAN max => OK
 			CL.CHECK a api 4000 => [0 -1 -1 [["api" "minute" "60000000000/1m" "local" 1 0 *] ["api" "month" "1000000000000000/month" "local" 1 0 *]]]
 			CL.USAGE a api => *"rule" "unlimited/month" "rule_from" "plan" "shadow" 0 "limit" -1 "used" 4000 "remaining" -1 * "unlimited" 1 *
+			+ 1s
 			CL.ASSIGN a PLAN pro => OK
 			CL.CHECK a api 0 => *"5000/month" "local" 0 0 5000 1000 *
 			CL.CHECK b api:max 9223372036854775807 => [0 -1 -1 [[* "local" 1 0 *] [* "local" 1 0 *]]]
@@ -156,7 +157,7 @@ func TestCustomersLife(t *testing.T) {
 			CL.CHECK c search 2 => [0 *
 			CL.TOP WITHSCORES => ["cl:{a}:blocked" 2 "cl:{b}:login:ban" 1 "cl:{b}:login:tries:l/15m" 1 "cl:{c}:search:minute:shadow" 1]`,
 		"a reset finds the counters of ended overrides": `
-			CL.ASSIGN a LIMIT api month 500/month:9 => OK
+			CL.ASSIGN a LIMIT api month 500/100h => OK
 			CL.ASSIGN a LIMIT hourly log 500/2h => OK
 			CL.CHECK a api 20 hourly 1 => *
 			CL.UNASSIGN a ALL => 1
@@ -205,10 +206,12 @@ func leaveOldCounters(t *testing.T, s *Server) {
 	c.do("CL.ASSIGN", "a", "LIMIT", "api", "month", "9/100h log")
 	expectReplies(t, c, `
 		CL.CHECK a api 9 => [0 *
+		RENAME cl:{a}:api:month:l/100h {a}aside => OK
 		CL.UNASSIGN a ALL => 1
 		CL.ASSIGN a CYCLE 9@Asia/Tokyo => OK
 		CL.CHARGE a api 900000 => *
-		CL.UNASSIGN a CYCLE => 1
+		DEL cl:{a} => 1
+		RENAME {a}aside cl:{a}:api:month:l/100h => OK
 		CL.CHECK a login 6 => [1 *`)
 }
 

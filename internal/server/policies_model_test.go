@@ -13,7 +13,7 @@ import (
 )
 
 // The model counts whole tokens in whole seconds, so its rules are windows of a minute and buckets
-// that gain one token in a whole number of seconds.
+// that gain one token in ten seconds. Package policycmd has the model for changes of rate and period.
 type modelLimit struct {
 	name         string
 	count, every int64 // every is the seconds per token of a bucket, and 0 for a window
@@ -31,7 +31,7 @@ func (l modelLimit) rule() string {
 // modelPlans has the lines of the file, by policy or policy:plan.
 var modelPlans = map[string][]modelLimit{
 	"api":        {{name: "trial", count: 2, shadow: true}, {name: "rate", count: 3, every: 10}, {name: "quota", count: 6}},
-	"api:pro":    {{name: "rate", count: 6, every: 5}, {name: "quota", count: 12}},
+	"api:pro":    {{name: "rate", count: 6, every: 10}, {name: "quota", count: 12}},
 	"api:team":   {{name: "quota", count: 9}},
 	"login":      {{name: "tries", count: 3, ban: 25}},
 	"login:team": {{name: "tries", count: 5, ban: 15}},
@@ -131,14 +131,26 @@ func (m *modelIdentity) call(isCharge bool, words []string, quantity, now int64)
 	return fmt.Sprintf("[%d * [%s]]", status, strings.Join(replies, " "))
 }
 
+// cutBursts leaves each bucket with at most its burst used, if that is lower than before a change of assignments.
+func (m *modelIdentity) cutBursts(before map[string][]modelLimit, now int64) {
+	for policy, was := range before {
+		for i, l := range m.limits(policy, "", now) {
+			if l.every > 0 && was[i].every > 0 && l.count < was[i].count && m.charge(policy, l, 0, now) < 0 {
+				m.used[fmt.Sprint(policy, " ", l.name, " every ", l.every)] = now + l.count*l.every
+			}
+		}
+	}
+}
+
 // step draws a command, applies it to the model, and returns its words after the id, and its reply.
 func (m *modelIdentity) step(random *rand.Rand, now int64) (name string, words []string, reply string) {
 	pick := func(of ...string) string { return of[random.IntN(len(of))] }
 	subject := pick("PLAN", "PLAN", "PLAN", "BLOCK", "EXEMPT", "LIMIT api rate", "LIMIT api quota", "LIMIT login tries")
 	policy := pick("api", "api", "api:pro", "api:team", "login", "login:pro", "login:team")
+	defer m.cutBursts(map[string][]modelLimit{"api": m.limits("api", "", now), "login": m.limits("login", "", now)}, now)
 	switch roll := random.IntN(100); {
 	case roll < 12:
-		a := modelAssignment{plan: pick("pro", "team"), limit: modelLimit{count: 2 + random.Int64N(9), every: random.Int64N(2) * 7}}
+		a := modelAssignment{plan: pick("pro", "team"), limit: modelLimit{count: 2 + random.Int64N(9), every: random.Int64N(2) * 10}}
 		if words = strings.Fields(subject); subject == "PLAN" {
 			words = append(words, a.plan)
 		} else if len(words) > 1 {

@@ -73,10 +73,10 @@ func TestScanFilters(t *testing.T) {
 	expect(map[string]string{
 		"": "blocked exempt moved paying raised topped trying", "count 1 plan PRO": "paying", "PLAN max": "trying", "PLAN gone": "",
 		"BLOCKED": "blocked", "EXEMPT": "exempt", "BANNED": "guesser", "OVERRIDDEN COUNT 2": "raised topped",
-		"USED 50": "called over paying topped trying", "USED 80": "called over topped", "USED 250": "over", "USED 9223372036854775807": "",
+		"USED 50": "called moved over paying topped trying", "USED 80": "called moved over topped", "USED 250": "over", "USED 9223372036854775807": "",
 	})
 	setTime(s, manualTime.Add(time.Hour))
-	expect(map[string]string{"PLAN pro": "paying trying", "OVERRIDDEN": "topped", "BANNED": "", "USED 50": "over paying topped"})
+	expect(map[string]string{"PLAN pro": "paying trying", "OVERRIDDEN": "topped", "BANNED": "", "USED 50": "moved over paying topped"})
 	expectReplies(t, c, `
 		CL.SCAN x => -ERR invalid cursor
 		CL.SCAN 18446744073709551615 => ["0" []]

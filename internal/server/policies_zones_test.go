@@ -20,7 +20,7 @@ func TestNamesOfOneZoneShareUsageWithinABatch(t *testing.T) {
 	}
 	expectReplies(t, c, `
 		CL.USAGE a api:old => *"used" 850 *
-		KEYS * => ["cl:{a}:api:month:w/month@Asia/Kolkata"]`)
+		KEYS * => ["cl:{a}:api:month:w/month@Asia/Calcutta"]`)
 }
 
 // A server finds usage under a name that only its stored keys have.

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cellserver/cellserver/internal/engine"
+	"github.com/cellserver/cellserver/internal/policy/policykey"
 	"github.com/cellserver/cellserver/internal/replication"
 	"github.com/cellserver/cellserver/keyspace"
 	"github.com/cellserver/cellserver/persistence"
@@ -33,6 +34,13 @@ func New(shards int) *Set {
 
 // NewForSlots is New for a node of a cluster. All keys of a slot are in the same shard.
 func NewForSlots(shards int) *Set { return newSet(keyspace.NewHasher().ForSlots(), shards) }
+
+// ForPolicies returns an empty keyspace like this one, in which a caller's counters of one limit have one hash, whatever
+// their rules. Package policycmd needs that, and nobody else may decide on such keys: see engine.EachSibling.
+func (s *Set) ForPolicies() *Set { return newSet(s.hasher.ByStem(policykey.Stem), len(s.shards)) }
+
+// IsForPolicies reports whether the keyspace comes from ForPolicies.
+func (s *Set) IsForPolicies() bool { return s.hasher.IsByStem() }
 
 // OfSlot returns the number of the shard that has the keys of a slot.
 func (s *Set) OfSlot(slot int) int { return s.OfHash(keyspace.HashOfSlot(slot)) }
@@ -66,7 +74,7 @@ func (s *Set) At(i int) *Shard { return s.shards[i] }
 // Hash returns the hash of a key, which engine.Key needs and which determines the key's shard.
 func (s *Set) Hash(key []byte) uint64 { return s.hasher.Sum(key) }
 
-// HashBeside is Hash for a key with the same hash tag as the key whose hash is sibling.
+// HashBeside is Hash for a key with the same hash tag as the key whose hash is sibling. After ForPolicies, key is the stem.
 func (s *Set) HashBeside(sibling uint64, key []byte) uint64 { return s.hasher.SumBeside(sibling, key) }
 
 // OfHash returns the number of the shard for keys with this hash. It maps the hash's top 16 bits evenly to the shards; an

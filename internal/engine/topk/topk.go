@@ -44,6 +44,18 @@ type name struct {
 	rest   *[MaxKeyBytes - usualKeyBytes]byte // nil until the place has had a longer key
 }
 
+// mayBe tells apart the keys that are meant to have one hash, which differ only in their last bytes.
+func (n *name) mayBe(db int, key []byte) bool {
+	if n.db != uint8(db) || int(n.length) != len(key) {
+		return false
+	}
+	if len(key) <= usualKeyBytes {
+		return string(n.bytes[:len(key)]) == string(key)
+	}
+	rest := key[usualKeyBytes:min(len(key), MaxKeyBytes)]
+	return string(n.rest[:len(rest)]) == string(rest)
+}
+
 // An Entry is a key with a high score.
 type Entry struct {
 	DB    int
@@ -62,7 +74,7 @@ func (s *Sketch) Add(now int64, db int, hash uint64, key []byte, points float64)
 	set := &s.sets[hash%sets]
 	first, least := int(hash%sets)*ways, 0
 	for i := range ways {
-		if set.hashes[i] == hash && set.scores[i] > 0 && set.names[i].db == uint8(db) {
+		if set.hashes[i] == hash && set.scores[i] > 0 && set.names[i].mayBe(db, key) {
 			set.scores[i] += points * s.worth
 			return first + i
 		}

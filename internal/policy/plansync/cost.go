@@ -92,7 +92,7 @@ func (e *estimator) costOfTopUp(topUp assignment, before, after []assignment) []
 	if p == nil {
 		return nil
 	}
-	account := policy.Account{Resolver: &e.before, Set: e.file, Now: time.Now().UnixNano(), Used: func(*policy.Limit) int64 { return 0 }}
+	account := policy.Account{Resolver: &e.before, Set: e.file, Now: time.Now().UnixNano()}
 	limitUnder := func(as policy.Assignments) *policy.Limit {
 		l, _ := policy.Named(e.before.Choose(e.file, p, nil, as, account.Now).Limits, name)
 		return l
@@ -103,7 +103,7 @@ func (e *estimator) costOfTopUp(topUp assignment, before, after []assignment) []
 	}
 	from, _ := account.TopUp(stored(before), was, policy.TopUp{Sum: 1, End: temporaryEnd})
 	to := stored(after).With(*from.Find(policy.ExtraSubject([]byte(p.Name), name)))
-	if is := limitUnder(account.Follow(from, to)); is != nil && is.Extra == 0 && !is.NeverRefuses {
+	if is := limitUnder(account.Follow(to, p)); is != nil && is.Extra == 0 && !is.NeverRefuses {
 		return []cost{costOf(suspension, was, is)}
 	}
 	return nil

@@ -34,3 +34,19 @@ func Split(suffix []byte) (policy, limit, shape []byte, ok bool) {
 	limit, shape, _ = bytes.Cut(rest, []byte(":"))
 	return policy, limit, shape, ok && bytes.IndexByte(shape, '/') > 0
 }
+
+// maxCounterBytes is above the length of any counter's key: the prefix of a caller in hex, and a suffix.
+const maxCounterBytes = 1 << 10
+
+// Stem returns the key of a counter without its shape, as cl:{acme}:api:month: is of cl:{acme}:api:month:w/month. So all
+// counters of one caller and limit have the same. It returns any other key whole.
+func Stem(key []byte) []byte {
+	if len(key) <= len(Start) || string(key[:len(Start)]) != Start || len(key) > maxCounterBytes {
+		return key
+	}
+	prefix := Prefix(key)
+	if _, _, shape, ok := Split(key[len(prefix):]); ok && prefix != nil {
+		return key[:len(key)-len(shape)]
+	}
+	return key
+}

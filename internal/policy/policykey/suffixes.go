@@ -16,8 +16,7 @@ type Suffixes struct {
 	has      map[string]bool
 	byPolicy map[string][]string
 	hasEmpty bool
-	zones    map[string]bool
-	newZones []string
+	hasState bool // a suffix is that of a sliding counter or a log
 
 	doubted map[string]bool // what the review has not seen in use yet; nil: there is no review
 	kept    int             // suffixes after the last review
@@ -49,7 +48,7 @@ func (s *Suffixes) offer(key []byte) (isLeftOut bool) {
 		s.Add(string(suffix))
 		return false
 	}
-	s.addZone(zoneOf(string(suffix)))
+	s.noteKind(string(suffix))
 	return true
 }
 
@@ -63,7 +62,7 @@ func (s *Suffixes) Add(suffix string) {
 		return
 	}
 	suffix = strings.Clone(suffix) // that of a limit shares its memory with the limit's reply
-	s.addZone(zoneOf(suffix))
+	s.noteKind(suffix)
 	if s.has == nil {
 		s.has, s.byPolicy = map[string]bool{}, map[string][]string{}
 	}
@@ -73,11 +72,8 @@ func (s *Suffixes) Add(suffix string) {
 
 // AddAll adds those of another set.
 func (s *Suffixes) AddAll(other *Suffixes) {
-	s.hasEmpty = s.hasEmpty || other.hasEmpty
+	s.hasEmpty, s.hasState = s.hasEmpty || other.hasEmpty, s.hasState || other.hasState
 	other.Each("", s.Add)
-	for name := range other.zones {
-		s.addZone(name)
-	}
 }
 
 // Each visits the suffixes of one policy, or of all if policy is "", in no particular order.
@@ -96,3 +92,10 @@ func (s *Suffixes) Each(policy string, visit func(suffix string)) {
 // HasSeenAssignments reports whether Offer was given a key without a suffix, which is where an
 // identity's assignments are.
 func (s *Suffixes) HasSeenAssignments() bool { return s.hasEmpty }
+
+func (s *Suffixes) noteKind(suffix string) {
+	s.hasState = s.hasState || strings.Contains(suffix, ":s/") || strings.Contains(suffix, ":l/")
+}
+
+// HasSeenStates reports whether any suffix was that of a counter which is not a TAT, even one for which there was no room.
+func (s *Suffixes) HasSeenStates() bool { return s.hasState }

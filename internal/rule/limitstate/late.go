@@ -18,7 +18,7 @@ import (
 // bucket has not been full between them, and an old correction does not touch new usage.
 func StillCounts(stored, now int64, limit *gcra.Limit, quantity, age int64) int64 {
 	if limit.Window {
-		if age > now || !inOneWindow(limit, now-age, now) {
+		if age > now || !InOneWindow(limit, now-age, now) {
 			return 0
 		}
 		return quantity
@@ -39,7 +39,8 @@ func StillCounts(stored, now int64, limit *gcra.Limit, quantity, age int64) int6
 	return tokens
 }
 
-func inOneWindow(limit *gcra.Limit, then, now int64) bool {
+// InOneWindow reports whether two times lie in the same fixed window of a limit.
+func InOneWindow(limit *gcra.Limit, then, now int64) bool {
 	if limit.Calendar != nil {
 		return limit.Calendar.End(then) == limit.Calendar.End(now)
 	}

@@ -29,8 +29,8 @@ type Triple struct {
 type Hold struct {
 	Triple     int    // index in Triples
 	Counter    []byte // names the counter, given the triple
-	Took       int64  // the estimate, or less if the limit never refuses
-	LastsNanos int64  // from AtNanos until the tokens no longer count; 0 for a fixed window
+	Took       int64  // the estimate, or less if the limit never refuses or a Move has dropped some
+	LastsNanos int64  // from AtNanos until the tokens no longer count; 0 for a fixed window, unless they have moved there
 }
 
 // Bounds on a Record's lists and texts.
@@ -189,8 +189,8 @@ func (in *reader) text() []byte {
 func (h *Hold) Refundable(limit *gcra.Limit, at, now int64) int64 {
 	left := add(at, h.LastsNanos) - now
 	switch {
-	case limit.Window && limit.Kind == gcra.Fixed:
-		if !inOneWindow(limit, at, now) {
+	case limit.Window && limit.Kind == gcra.Fixed && h.LastsNanos == 0:
+		if !InOneWindow(limit, at, now) {
 			return 0
 		}
 	case left <= 0:

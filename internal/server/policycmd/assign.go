@@ -1,7 +1,6 @@
 package policycmd
 
 import (
-	"bytes"
 	"slices"
 
 	"github.com/cellserver/cellserver/internal/engine"
@@ -65,6 +64,9 @@ func (ed *edit) topUp(words [][]byte) error {
 	if err != nil {
 		return err
 	}
+	if err := ed.catchUp(l); err != nil {
+		return err
+	}
 	var ignored string
 	switch {
 	case t.End <= nowMillis(ed.engine):
@@ -94,7 +96,7 @@ func (s *Service) Unassign(call Call, out *resp.Writer) error {
 	}
 	switch {
 	case all:
-		ed.after = nil
+		ed.after = ed.before.OnlyUsageNotes()
 	case onlyLasting:
 		ed.after = ed.before.WithoutLike(limitstate.Assignment{Subject: []byte(subject), EndMillis: limitstate.Lasting})
 	default:
@@ -121,9 +123,9 @@ type edit struct {
 func (s *Service) edit(call Call) (ed *edit, err error) {
 	e, w := s.on(&call.Key)
 	ed = &edit{service: s, call: call, engine: e, file: s.current.Load()}
-	ed.account = policy.Account{Resolver: &w.resolver, Set: ed.file.Set, Now: e.Now(), Used: ed.used}
+	ed.account = policy.Account{Resolver: &w.resolver, Set: ed.file.Set, Now: e.Now()}
 	ed.key = s.shards.Key(call.Key.DB, policy.AppendPrefix(nil, call.Args[1]))
-	ed.before, err = w.decode(bytes.Clone(e.PeekString(&ed.key)), e) // a copy outlasts the write, for the log
+	ed.before, err = readAssignments(e, &ed.key)
 	ed.after = slices.Clone(ed.before)
 	return ed, err
 }
@@ -135,22 +137,12 @@ func (ed *edit) commit(command string) (changed bool, err error) {
 	if after, _ := limitstate.EncodeAssignments(ed.after); string(after) == string(before) {
 		return false, nil
 	}
-	if !argv.Is(ed.call.Args[2], "EXTRA") && !argv.Is(ed.call.Args[2], "ALL") {
-		ed.after = ed.account.NoteNewCounts(ed.before, ed.account.Follow(ed.before, ed.after))
-	}
-	var fits bool
-	if ed.after, fits = ed.after.Fit(); !fits {
+	if _, fits := ed.after.Fit(); !fits {
 		return false, errTooMany
 	}
 	ed.writeSlack()
-	switch after, endMillis := limitstate.EncodeAssignments(ed.after); {
-	case len(ed.after) == 0:
-		ed.engine.Delete(ed.key)
-	case endMillis == limitstate.Lasting:
-		ed.engine.StoreVerbatim(ed.key, after, engine.NoExpiry)
-	default:
-		ed.engine.StoreVerbatim(ed.key, after, endMillis)
-	}
+	ed.after, _ = ed.moveUsage().Fit() // only notes were added
+	storeAssignments(ed.engine, ed.key, ed.after)
 	changes := describeChanges(ed.before.WithoutNotes(), ed.after.WithoutNotes())
 	if len(changes) > 0 {
 		ed.service.record(command, ed.call, changes)
@@ -173,12 +165,33 @@ func (ed *edit) warnOfExtras(command string) {
 	}
 }
 
-// used returns the tokens in the identity's counter of a limit.
-func (ed *edit) used(l *policy.Limit) int64 {
+// moveUsage brings the caller's counters to the rules that the edit gives it, and returns the assignments that go with them.
+func (ed *edit) moveUsage() policy.Assignments {
+	s := ed.service
+	_, w := s.on(&ed.key)
+	m := s.newMover(w, ed.file, &ed.key, ed.call.Args[1], ed.account.Stamp(ed.before, ed.after))
+	var key engine.Key
+	hasUsage := func(l *policy.Limit) bool {
+		key = s.counterKey(&ed.key, l.KeySuffix)
+		return len(w.keysOf(&key, l.Rule.Window)) > 0
+	}
+	m.EachChange(ed.before, ed.after, hasUsage, func(p *policy.Policy, from, to *policy.Limit) {
+		key = s.counterKey(&ed.key, to.KeySuffix)
+		c := change{policy: p, from: from, to: to, key: &key}
+		if m.move(&c); !to.Rule.Window && !from.Rule.Window {
+			m.cut(&c, m.Now)
+		}
+	})
+	return m.NoteEnds(m.Follow(m.as, nil))
+}
+
+// catchUp applies to a limit's policy what an edit of the file has changed for the caller, so that a top-up meets the running one.
+func (ed *edit) catchUp(l *policy.Limit) (err error) {
 	_, w := ed.service.on(&ed.key)
-	r := engine.Request{Key: ed.service.counterKey(w, &ed.key, l.KeySuffix, l.Rule.Calendar), Limit: l.Arguments}
-	standing, _ := standingOf(ed.engine, &r, l.Concurrent) // a value of another type has none
-	return usedOf(standing)
+	ed.service.begin(&w.check, ed.file, ed.key.DB, ed.call.Args[1])
+	ed.before, err = ed.service.catchUpPolicy(w, part{policy: ed.file.Policy([]byte(l.Policy))}, ed.before)
+	ed.after = slices.Clone(ed.before)
+	return err
 }
 
 func flag(is bool) int64 {

@@ -34,7 +34,7 @@ func TestNotesOnRefundsDoNotDisplaceThoseOnTopUps(t *testing.T) {
 	}
 }
 
-// A client can store what no command would: a top-up without an end, beside which a move puts another.
+// A client can store what no command would: a top-up without an end, which a move must replace and not add to.
 func TestStoredTopUpThatOutgrowsTheAssignments(t *testing.T) {
 	s := withPolicies(t, 1)
 	all := []limitstate.Assignment{{
@@ -45,7 +45,8 @@ func TestStoredTopUpThatOutgrowsTheAssignments(t *testing.T) {
 	}
 	value, _ := limitstate.EncodeAssignments(all)
 	s.run([]string{"set", "cl:{a}", string(value)})
-	if got := s.do("assign", "a", "CYCLE", "5").String(); !strings.Contains(got, "at most 64") {
+	s.do("assign", "a", "CYCLE", "5")
+	if got := s.run([]string{"assignments", "a"}); len(got) != limitstate.MaxAssignments {
 		t.Errorf("got %s", got)
 	}
 }

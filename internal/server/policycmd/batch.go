@@ -103,6 +103,7 @@ func (b *Batch) Reset() {
 
 // reset drops what points into a connection's input, which may be large.
 func (c *Check) reset() {
+	c.caller = nil
 	for i := range c.parts {
 		c.parts[i].policy, c.parts[i].plan = nil, nil
 	}
@@ -117,7 +118,6 @@ func (r *Request) reset() {
 			c.key.Bytes, c.rule = nil, nil
 			clear(c.requests)
 		}
-		c.caller = nil
 		c.reset()
 	}
 	if len(r.checks) > keptTriples {

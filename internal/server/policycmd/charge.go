@@ -28,6 +28,7 @@ func (s *Service) Charge(call Call, out *resp.Writer) error {
 			debit(e, &c.requests[i], s.lateQuantity(c, i, c.requests[i].Quantity, c.age), c.age, &c.decisions[i])
 		})
 	}
+	w.debts.note(c)
 	w.counterChanges += e.ChangeCount() - before
 	w.conclude(checks, &v)
 	writeReply(out, &v, checks)
@@ -35,7 +36,7 @@ func (s *Service) Charge(call Call, out *resp.Writer) error {
 }
 
 // lateQuantity returns what the i-th limit takes of a charge for a call that was made age ago. That is
-// nothing of a refund for a call that another counter has counted, as before a change of the billing day.
+// nothing of a refund for a call from before a fresh month.
 func (s *Service) lateQuantity(c *Check, i int, quantity int64, age time.Duration) int64 {
 	if quantity >= 0 || age <= 0 || c.rule != nil {
 		return quantity

@@ -59,10 +59,14 @@ func (s *Service) CheckPrepared(c *Check, out *resp.Writer) (err error) {
 	w, checks, v := &s.workers[c.shard], []*Check{c}, verdict{}
 	e := w.shard.Engine()
 	before := e.ChangeCount()
-	if s.IsPlain(c) {
-		err = c.decideUsual(&v) // open would find nothing to do
-	} else if v, err = s.open(w, checks); err == nil {
-		err = s.decide(w, checks, &v)
+	isPlain := s.IsPlain(c)
+	if isPlain {
+		err = c.decideUsual(&v, engine.StopAtSiblings) // open would find nothing else to do
+	}
+	if !isPlain || err == engine.ErrSibling {
+		if v, err = s.open(w, checks); err == nil {
+			err = s.decide(w, checks, &v)
+		}
 	}
 	if w.counterChanges += e.ChangeCount() - before; err == nil {
 		writeReply(out, &v, checks)
@@ -73,7 +77,7 @@ func (s *Service) CheckPrepared(c *Check, out *resp.Writer) (err error) {
 // decide takes the tokens of a call from all its limits or from none, and completes the verdict.
 func (s *Service) decide(w *worker, checks []*Check, v *verdict) error {
 	if c := checks[0]; len(checks) == 1 && c.isUsual && v.status == statusAllowed {
-		return c.decideUsual(v)
+		return c.decideUsual(v, engine.IgnoreSiblings)
 	}
 	if err := w.probe(checks, v); err != nil {
 		return err
@@ -93,8 +97,8 @@ func (s *Service) decide(w *worker, checks []*Check, v *verdict) error {
 }
 
 // decideUsual decides a call whose limits all count alike, which the engine does in one go.
-func (c *Check) decideUsual(v *verdict) (err error) {
-	if c.decisions, err = c.engine.ThrottleAll(c.requests); err != nil {
+func (c *Check) decideUsual(v *verdict, siblings engine.SiblingMode) (err error) {
+	if c.decisions, err = c.engine.ThrottleCounters(c.requests, siblings); err != nil {
 		return err
 	}
 	v.decisive = v.add(c.decisions)

@@ -2,6 +2,7 @@ package policycmd
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"github.com/cellserver/cellserver/internal/engine"
@@ -11,7 +12,8 @@ import (
 	"github.com/cellserver/cellserver/internal/slot"
 )
 
-// This file keeps a ticket from before a CL.RESET from refunding usage that came after it.
+// This file keeps a ticket from before a CL.RESET from refunding usage that came after it, and rewrites tickets whose
+// counters have moved.
 //
 // A reset takes the identity's holds out of its tickets, which leaves no key behind. If the tickets are
 // many, or some may be on another node, it stores its time instead, and each ticket is compared with that.
@@ -19,31 +21,56 @@ import (
 // forgetHolds takes out of the open tickets what an identity has reserved in one policy, or with "" in
 // all. It returns false, and changes nothing, if they are too many for one step.
 func (s *Service) forgetHolds(e *engine.Engine, prefix *engine.Key, id []byte, only string) bool {
+	caller := CallerHash(id)
+	return s.rewriteTickets(e, prefix.DB, id, ticketsAtOnce, func(r *limitstate.Record) {
+		dropHolds(r, caller, only)
+		r.Places = slices.DeleteFunc(r.Places, func(place []byte) bool {
+			own := policykey.Prefix(place)
+			name, _, _, _ := policykey.Split(place[len(own):])
+			return bytes.Equal(own, prefix.Bytes) && (only == "" || string(name) == only)
+		})
+	})
+}
+
+// rewriteHolds lets a function change or drop each hold that an identity has in a policy, however many there are.
+func (s *Service) rewriteHolds(
+	e *engine.Engine, prefix *engine.Key, id []byte, policyName string, rewrite func(h *limitstate.Hold, atNanos int64) (remains bool),
+) {
+	caller := CallerHash(id)
+	s.rewriteTickets(e, prefix.DB, id, math.MaxInt, func(r *limitstate.Record) {
+		holds := r.Holds[:0]
+		for _, h := range r.Holds {
+			if t := &r.Triples[h.Triple]; t.Caller != caller || string(t.Policy) != policyName || rewrite(&h, r.AtNanos) {
+				holds = append(holds, h)
+			}
+		}
+		r.Holds = holds
+	})
+}
+
+// rewriteTickets lets a function change the records of an identity's open tickets, and perhaps those of others. It returns
+// false, and changes nothing, if there are more than about most.
+func (s *Service) rewriteTickets(e *engine.Engine, db int, id []byte, most int, rewrite func(*limitstate.Record)) bool {
 	type change struct {
 		key   []byte
 		value engine.Value
 	}
 	var changes []change
 	var r limitstate.Record
-	caller := CallerHash(id)
-	next := e.ScanTickets(prefix.DB, slot.Of(id), caller, 0, ticketsAtOnce, func(key []byte, v engine.Value) {
-		_ = r.Decode(v.Bytes) // another value has no holds
-		before := len(r.Holds) + len(r.Places)
-		dropHolds(&r, caller, only)
-		r.Places = slices.DeleteFunc(r.Places, func(place []byte) bool {
-			own := policykey.Prefix(place)
-			name, _, _, _ := policykey.Split(place[len(own):])
-			return bytes.Equal(own, prefix.Bytes) && (only == "" || string(name) == only)
-		})
-		if len(r.Holds)+len(r.Places) < before {
-			changes = append(changes, change{bytes.Clone(key), engine.Value{Bytes: r.Append(nil), ExpiryMillis: v.ExpiryMillis}})
+	next := e.ScanTickets(db, slot.Of(id), CallerHash(id), 0, most, func(key []byte, v engine.Value) {
+		if r.Decode(v.Bytes) != nil {
+			return // another value has no holds
+		}
+		rewrite(&r)
+		if value := r.Append(nil); !bytes.Equal(value, v.Bytes) && len(value) <= engine.MaxStringBytes {
+			changes = append(changes, change{bytes.Clone(key), engine.Value{Bytes: value, ExpiryMillis: v.ExpiryMillis}})
 		}
 	})
 	if next != 0 {
 		return false
 	}
 	for _, c := range changes {
-		e.StoreValue(s.shards.Key(prefix.DB, c.key), c.value)
+		e.StoreValue(s.shards.Key(db, c.key), c.value)
 	}
 	return true
 }

@@ -26,7 +26,7 @@ func TestReloadLogsItsCosts(t *testing.T) {
 	}
 	write("api month 5/month\n")
 	log, logged := unittest.Log(t)
-	s, err := New(path, shard.New(1), log)
+	s, err := New(path, shard.New(1).ForPolicies(), log, func() int64 { return 0 })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func TestOnlyARequestRemoves(t *testing.T) {
 	}
 	write(whole)
 	log, logged := unittest.Log(t)
-	s, err := New(path, shard.New(1), log)
+	s, err := New(path, shard.New(1).ForPolicies(), log, func() int64 { return 0 })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,13 +27,15 @@ func (s *Service) open(w *worker, checks []*Check) (v verdict, err error) {
 		if err = s.resolve(own, c); err != nil {
 			return v, err
 		}
+		if own.noteSuffixes(c); c.rule == nil && !c.isExempt && c.isBehind() {
+			if err = s.catchUpChosen(own, c); err != nil {
+				return v, err
+			}
+		}
 		if c.isExempt {
 			c.limits, c.requests, c.isUsual = c.limits[:0], c.requests[:0], false
 		} else if c.hasUnknown {
 			hasUnknown = true
-		}
-		if own.noteSuffixes(c); own.hasAliases(c.engine) {
-			s.followAliases(own, c)
 		}
 		limits += len(c.limits)
 	}

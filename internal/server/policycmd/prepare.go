@@ -28,13 +28,14 @@ const (
 // A Check is a call of CL.CHECK or CL.CHARGE, or one triple of a Request, from its parsing to its reply.
 // It keeps its memory from one call to the next.
 type Check struct {
-	file  *loaded
-	parts []part
-	key   engine.Key // of the identity's assignments, or the key of a rule
-	shard int
-	whole *Request      // nil unless it is a triple
-	rule  []byte        // of a triple that has one in place of a policy
-	age   time.Duration // of the call that a charge corrects, or noAge
+	file   *loaded
+	caller []byte
+	parts  []part
+	key    engine.Key // of the identity's assignments, or the key of a rule
+	shard  int
+	whole  *Request      // nil unless it is a triple
+	rule   []byte        // of a triple that has one in place of a policy
+	age    time.Duration // of the call that a charge corrects, or noAge
 
 	isChosen  bool
 	chosenFor []byte // the stored assignments by which the fields below were chosen
@@ -43,10 +44,12 @@ type Check struct {
 	isExempt       bool
 	blockEndMillis int64 // 0: the identity is not blocked
 	isUsual        bool  // every limit can refuse, and every quantity is above 0
-	isPlain        bool  // it is usual, and has no exemption, block, ban, changed limit or unknown plan
+	isPlain        bool  // it is usual, and has no exemption, block, ban, changed limit, unknown plan, stray top-up or cut
 	hasAssigned    bool  // an assignment has changed a limit
 	hasUnknown     bool  // as in policy.Choice, for any part
 	namesPlan      bool  // a part does
+	hasStrayTopUp  bool  // as in policy.Choice, for any part
+	hasCut         bool  // a part's policy has a policy.Cut that still matters
 
 	// These have an element for each limit of all parts.
 	limits    []chosen
@@ -62,7 +65,6 @@ type Check struct {
 	ownDecisions []gcra.Decision
 
 	// Of a triple:
-	caller     []byte
 	callerHash uint64 // as tickets have it
 	record     int    // the index of its ticket's record
 }
@@ -136,7 +138,7 @@ func (s *Service) begin(c *Check, file *loaded, db int, id []byte) {
 	c.key = engine.Key{} // see setKey
 	c.key.DB, c.key.Hash, c.key.Bytes = db, s.shards.Hash(c.keyBytes), c.keyBytes
 	c.file, c.parts, c.shard, c.isChosen = file, c.parts[:0], s.shards.OfHash(c.key.Hash), false
-	c.whole, c.rule, c.first, c.namesPlan = nil, nil, 0, false
+	c.caller, c.whole, c.rule, c.first, c.namesPlan = id, nil, nil, 0, false
 }
 
 // Key returns the key of the identity's assignments in a prepared call.
@@ -177,13 +179,16 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 		}
 	}
 	mayBan := false
+	c.hasStrayTopUp, c.hasCut = false, false
 	for i := range c.parts {
 		p := &c.parts[i]
 		limits, planAssigned, mayVary := p.policy.Limits, false, len(as) > 0 || len(p.plan) > 0
 		if mayVary {
 			choice := resolver.Choose(c.file.Set, p.policy, p.plan, as, c.engine.Now())
 			limits, planAssigned, c.hasUnknown = choice.Limits, choice.PlanAssigned, c.hasUnknown || choice.Unknown
+			c.hasStrayTopUp = c.hasStrayTopUp || choice.HasStrayTopUp
 		}
+		c.hasCut = c.hasCut || p.policy.CutUntil > c.engine.Now()
 		if len(c.limits)+len(limits) > engine.MaxLimits {
 			return engine.ErrTooManyLimits
 		}
@@ -192,7 +197,7 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 		for j, l := range limits {
 			added, r := &c.limits[first+j], &c.requests[first+j]
 			added.Limit, added.part, added.assigned, added.newBanMillis = l, i, planAssigned || l.IsAssigned, 0
-			s.setKey(&r.Key, c, l.KeySuffix)
+			s.setKey(&r.Key, c, l.KeySuffix, len(l.KeySuffix)-int(l.StemBytes))
 			if r.Limit, r.Quantity = l.Arguments, p.quantity; mayVary {
 				r.Limit.LowestCount = lowestCount(l, as, len(p.plan) > 0 && !planAssigned)
 			}
@@ -200,16 +205,18 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 			c.hasAssigned = c.hasAssigned || l.IsAssigned
 		}
 		if p.policy.BanSuffix != "" {
-			s.setKey(&p.banKey, c, p.policy.BanSuffix)
+			s.setKey(&p.banKey, c, p.policy.BanSuffix, 0)
 			mayBan = true
 		}
 	}
-	c.isPlain = c.isUsual && !c.isExempt && c.blockEndMillis == 0 && !mayBan && !c.hasAssigned && !c.hasUnknown
+	c.isPlain = c.isUsual && !c.isExempt && c.blockEndMillis == 0 && !mayBan && !c.hasAssigned && !c.hasUnknown &&
+		!c.hasStrayTopUp && !c.hasCut
 	return nil
 }
 
-// setKey makes key one of the call's identity. It is valid until the next choose.
-func (s *Service) setKey(key *engine.Key, c *Check, suffix string) {
+// setKey makes key one of the call's identity. The last shapeBytes of the suffix are not part of its stem. It is
+// valid until the next choose.
+func (s *Service) setKey(key *engine.Key, c *Check, suffix string, shapeBytes int) {
 	all, start := c.keyBytes, 0
 	if len(all) > len(c.key.Bytes) { // the first key goes on from the prefix that is there
 		all, start = append(all, c.key.Bytes...), len(all)
@@ -217,7 +224,7 @@ func (s *Service) setKey(key *engine.Key, c *Check, suffix string) {
 	c.keyBytes = append(all, suffix...)
 	*key = engine.Key{} // filled in place, but without its place in a table, which may be another shard's
 	key.DB, key.Bytes = c.key.DB, c.keyBytes[start:]
-	key.Hash = s.shards.HashBeside(c.key.Hash, key.Bytes)
+	key.Hash = s.shards.HashBeside(c.key.Hash, key.Bytes[:len(key.Bytes)-shapeBytes])
 }
 
 // resolve chooses the limits by the identity's assignments, unless that is done and no command has

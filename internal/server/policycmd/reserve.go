@@ -62,7 +62,7 @@ func (rec *record) add(c *Check) {
 	rec.addPlaces(c)
 	for i := 0; i < len(c.limits) && !p.policy.Concurrent; i++ {
 		l, d := &c.limits[i], &c.decisions[i]
-		hold := limitstate.Hold{Triple: len(rec.Triples) - 1, Counter: c.counterName(i)}
+		hold := limitstate.Hold{Triple: len(rec.Triples) - 1, Counter: c.limits[i].Counter}
 		if d.Write == gcra.Store {
 			hold.Took = c.requests[i].Quantity
 		}
@@ -108,7 +108,7 @@ func holdBytes(checks []*Check) int {
 	for _, c := range checks {
 		size += numberBytes + len(c.parts[0].policy.Name)
 		for i := range c.limits {
-			size += numberBytes + len(c.counterName(i))
+			size += numberBytes + len(c.limits[i].Counter)
 		}
 	}
 	return size

@@ -86,7 +86,7 @@ func (s *Service) reserved(call *Call, c *Check, i int) int64 {
 	}
 	for _, sum := range call.Tally.sums {
 		// A reset between two steps has made the sum void.
-		if sum.policy == c.parts[0].policy.Name && sum.counter == string(c.counterName(i)) &&
+		if sum.policy == c.parts[0].policy.Name && sum.counter == string(c.limits[i].Counter) &&
 			sum.resetNanos == s.resetTime(&c.key, sum.policy) {
 			return sum.tokens
 		}

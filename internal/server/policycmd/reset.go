@@ -12,10 +12,13 @@ import (
 	"github.com/cellserver/cellserver/resp"
 )
 
-// Reset answers CL.RESET id [policy [BAN]]. It also removes counters that no longer apply, so that no
+// Reset answers CL.RESET id [policy [BAN | limit used]]. It also removes counters that no longer apply, so that no
 // later plan, override or edit of the file brings usage back. Without a policy, it also removes a value
 // that is in the place of the assignments, and fails every other command.
 func (s *Service) Reset(call Call, out *resp.Writer) error {
+	if len(call.Args) == 5 {
+		return s.setUsage(call, out)
+	}
 	onlyBan := len(call.Args) == 4 && argv.Is(call.Args[3], "BAN")
 	if onlyBan {
 		call.Args = call.Args[:3]
@@ -40,9 +43,8 @@ func (s *Service) Reset(call Call, out *resp.Writer) error {
 	}
 	mayHaveHolds := !onlyBan && (!s.forgetHolds(e, &c.key, call.Args[1], only) || call.SlotMoves)
 	remove := func(suffix string) {
-		c.keyBytes = c.keyBytes[:len(c.key.Bytes)]
-		var key engine.Key
-		s.setKey(&key, c, suffix)
+		c.keyBytes = append(c.keyBytes[:len(c.key.Bytes)], suffix...)
+		key := s.shards.Key(c.key.DB, c.keyBytes)
 		switch v, isLive := e.PeekValue(key); {
 		case !isLive:
 		case !strings.HasSuffix(suffix, policy.ResetSuffix):

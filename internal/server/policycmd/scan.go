@@ -163,8 +163,8 @@ func (scan *Scan) isBan(suffix []byte) bool {
 	return p != nil && p.BanSuffix == string(suffix)
 }
 
-// isUsed reports whether a key is the counter of a fixed window that applies to its identity, and has
-// reached the percentage.
+// isUsed reports whether a key is the counter of a fixed window whose limit has reached the percentage, or will
+// have once the usage has moved to its present rule.
 func (scan *Scan) isUsed(e *engine.Engine, w *worker, prefix, suffix []byte, tatNanos int64) bool {
 	policyName, name, shape, ok := policykey.Split(suffix)
 	if !ok || !policy.IsWindowShape(shape) {
@@ -175,11 +175,14 @@ func (scan *Scan) isUsed(e *engine.Engine, w *worker, prefix, suffix []byte, tat
 	if p == nil || err != nil || isExempt(as) {
 		return false
 	}
-	l := w.resolver.Reachable(scan.file.Set, p, name, as, e.Now()) // a counter may be left from another plan
-	if l == nil || l.Rule.Unlimited || !scan.service.countsUnder(w, &key, l, suffix) {
+	l := w.resolver.Reachable(scan.file.Set, p, name, as, e.Now())
+	if l == nil || l.Rule.Unlimited || !l.Rule.Window || l.Rule.Kind != gcra.Fixed {
 		return false
 	}
 	standing, err := l.Arguments.Standing(tatNanos, e.Now())
+	if l.KeySuffix != string(suffix) {
+		standing, err = scan.service.standingAfterMove(w, scan.file, &key, as, p, l), nil
+	}
 	return err == nil && usedOf(standing) > 0 && reaches(standing, scan.percent)
 }
 

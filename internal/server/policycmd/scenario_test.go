@@ -74,7 +74,8 @@ type scenario struct {
 
 func newScenario(t testing.TB, shards *shard.Set) *scenario {
 	log, logged := unittest.Log(t)
-	service, err := New("", shards, log)
+	shards = shards.ForPolicies()
+	service, err := New("", shards, log, shards.At(0).Engine().Now)
 	if err != nil {
 		t.Fatal(err)
 	}

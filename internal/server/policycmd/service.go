@@ -1,6 +1,7 @@
 package policycmd
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -28,6 +29,7 @@ type Service struct {
 
 	shards  *shard.Set
 	log     *logging.Logger
+	now     func() int64
 	path    string // "": the server has no policy file
 	current atomic.Pointer[loaded]
 	workers []worker // by shard
@@ -58,7 +60,8 @@ type worker struct {
 	check       Check   // of a call outside a batch
 	request     Request // the same, of triples
 	noted       *loaded // the file whose suffixes the engine has been told
-	zones       zoneNames
+	siblings    siblings
+	debts       debts
 
 	counterChanges uint64 // the engine's changes that decisions have made
 
@@ -69,9 +72,10 @@ type worker struct {
 
 const cacheLineBytes = 64
 
-// New reads the policy file, unless path is empty.
-func New(path string, shards *shard.Set, log *logging.Logger) (*Service, error) {
-	s := &Service{shards: shards, log: log, path: path, workers: make([]worker, shards.Count())}
+// New reads the policy file, unless path is empty. With a file, the shards must be ForPolicies.
+// now returns the time of the shards' next calls, in Unix ns.
+func New(path string, shards *shard.Set, log *logging.Logger, now func() int64) (*Service, error) {
+	s := &Service{shards: shards, log: log, now: now, path: path, workers: make([]worker, shards.Count())}
 	for i := range s.workers {
 		s.workers[i].shard = shards.At(i)
 		s.workers[i].resolver.UsedCalendar = &s.CalendarInCall
@@ -79,6 +83,9 @@ func New(path string, shards *shard.Set, log *logging.Logger) (*Service, error) 
 	s.current.Store(&loaded{Set: new(policy.Set)})
 	if path == "" {
 		return s, nil
+	}
+	if !shards.IsForPolicies() {
+		panic("policycmd: the shards would not find the counters")
 	}
 	return s, s.load(onRequest)
 }
@@ -101,6 +108,26 @@ func (w *worker) decode(stored []byte, e *engine.Engine) (as policy.Assignments,
 		return nil, errAssignments
 	}
 	return w.assignments, nil
+}
+
+// readAssignments is decode for a key, with a result that stays valid.
+func readAssignments(e *engine.Engine, key *engine.Key) (policy.Assignments, error) {
+	as, err := limitstate.DecodeAssignments(nil, slices.Clone(e.PeekString(key)), nowMillis(e))
+	if err != nil {
+		return nil, errAssignments
+	}
+	return as, nil
+}
+
+func storeAssignments(e *engine.Engine, key engine.Key, as policy.Assignments) {
+	switch value, endMillis := limitstate.EncodeAssignments(as); {
+	case len(as) == 0:
+		e.Delete(key)
+	case endMillis == limitstate.Lasting:
+		e.StoreVerbatim(key, value, engine.NoExpiry)
+	default:
+		e.StoreVerbatim(key, value, endMillis)
+	}
 }
 
 const nanosPerMilli = 1_000_000

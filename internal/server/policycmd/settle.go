@@ -2,12 +2,12 @@ package policycmd
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/eviction"
-	"github.com/cellserver/cellserver/internal/rule/calendar"
 	"github.com/cellserver/cellserver/internal/rule/limitstate"
 	"github.com/cellserver/cellserver/internal/slot"
 )
@@ -36,6 +36,7 @@ func (s *Service) settle(w *worker, r *Request, v *verdict, state ticketState) e
 				c.write(i, func() { debit(c.engine, req, s.lateQuantity(c, i, further, t.age), t.age, d) })
 			}
 		}
+		s.workers[c.shard].debts.note(c)
 	}
 	w.conclude(r.checks, v)
 	w.tickets[[...]ticketEvent{unknown: ticketCharged, open: ticketSettled, settled: ticketRepeated}[state]].Add(1)
@@ -67,10 +68,14 @@ func (s *Service) correctHold(w *worker, c *Check, h *limitstate.Hold, atNanos, 
 	}
 	now := c.engine.Now()
 	age := time.Duration(max(0, now-atNanos))
-	if quantity < 0 {
-		if quantity = max(quantity, -h.Refundable(&req.Limit, atNanos, now)); req.Limit.HasTAT() {
-			age = noAge // Refundable knows more than a charge with an age can guess
-		}
+	switch {
+	case quantity > 0 && h.LastsNanos > 0:
+		return // it took the whole estimate, and a smaller bucket has dropped some of that
+	case quantity > 0:
+	case req.Limit.HasTAT(): // Refundable knows more than a charge with an age can guess
+		quantity, age = max(quantity, -h.Refundable(&req.Limit, atNanos, now)), noAge
+	default:
+		quantity, age = max(quantity, -h.Refundable(&req.Limit, atNanos, now)), time.Duration(max(0, now-h.BookedAt(&req.Limit, atNanos)))
 	}
 	c.engine.IfRoom(func() { debit(c.engine, req, quantity, age, d) }) // only a shadow limit can need any
 }
@@ -81,6 +86,11 @@ func (s *Service) counterOf(w *worker, c *Check, h *limitstate.Hold) (*engine.Re
 	if i := c.limitOf(h); i >= 0 {
 		return &c.requests[i], &c.decisions[i]
 	}
+	for i := 0; h.Took == 0 && c.rule == nil && i < len(c.limits); i++ { // it has no tokens in the old counter
+		if bytes.HasPrefix(h.Counter, []byte(":"+c.limits[i].Name+":")) {
+			return &c.requests[i], &c.decisions[i]
+		}
+	}
 	limit := w.resolver.OfCounter(h.Counter)
 	if limit == nil {
 		return nil, nil
@@ -89,32 +99,20 @@ func (s *Service) counterOf(w *worker, c *Check, h *limitstate.Hold) (*engine.Re
 	if c.rule != nil {
 		return req, new(gcra.Decision)
 	}
-	req.Key = s.counterKey(&s.workers[c.shard], &c.key, ":"+c.parts[0].policy.Name+string(h.Counter), limit.Calendar)
+	req.Key = s.counterKey(&c.key, ":"+c.parts[0].policy.Name+string(h.Counter))
 	c.engine.NoteKey(&req.Key)
-	for i := range c.limits {
-		// The limit may have got another name for its zone. Unless both names have usage, they share one key.
-		own := &c.requests[i]
-		if limit.Calendar != nil && calendar.Same(limit.Calendar, own.Limit.Calendar) &&
-			bytes.HasPrefix(h.Counter, []byte(":"+c.limits[i].Name+":")) &&
-			(bytes.Equal(req.Key.Bytes, own.Key.Bytes) || !hasUsage(c.engine, &req.Key, limit.Calendar)) {
-			return own, &c.decisions[i]
-		}
-	}
 	return req, new(gcra.Decision)
 }
 
-// counterName returns what a ticket calls the counter of the i-th limit.
-func (c *Check) counterName(i int) []byte {
-	if l := c.limits[i].Limit; c.rule != nil || l.Arguments.Calendar == nil {
-		return l.Counter
-	}
-	return c.requests[i].Key.Bytes[len(c.key.Bytes)+len(":")+len(c.parts[0].policy.Name):] // as followAliases has left it
+// counterKey returns the key of an identity's counter, outside a decision.
+func (s *Service) counterKey(prefix *engine.Key, suffix string) engine.Key {
+	return s.shards.Key(prefix.DB, append(slices.Clip(prefix.Bytes), suffix...))
 }
 
 // limitOf returns the index of the limit that has a hold's counter, or -1 if none has it any more.
 func (c *Check) limitOf(h *limitstate.Hold) int {
 	for i := range c.limits {
-		if bytes.Equal(c.counterName(i), h.Counter) {
+		if bytes.Equal(c.limits[i].Counter, h.Counter) {
 			return i
 		}
 	}

@@ -44,7 +44,7 @@ func (ed *edit) writeCounters(as policy.Assignments) {
 	for _, p := range ed.file.Policies {
 		for _, l := range w.resolver.Choose(ed.file.Set, p, nil, as, ed.engine.Now()).Limits {
 			if l.Rule.Window && l.Rule.Kind != gcra.Log {
-				ed.engine.TellSlack(ed.service.counterKey(w, &ed.key, l.KeySuffix, l.Rule.Calendar))
+				ed.engine.TellSlack(ed.service.counterKey(&ed.key, l.KeySuffix))
 			}
 		}
 	}

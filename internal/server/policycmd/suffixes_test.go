@@ -22,10 +22,10 @@ func TestReloadsLeaveOnlySuffixesInUse(t *testing.T) {
 		if err := s.load(file.String()); err != nil {
 			t.Fatal(err)
 		}
-		s.do("check", "early", "p0", "1")
+		s.do("check", fmt.Sprint("early", reload), "p0", "1")
 		for e.Sweep(true) {
 		}
-		s.do("check", "late", "p1", "1") // the first key with its suffix
+		s.do("check", fmt.Sprint("late", reload), "p1", "1") // the first key with its suffix
 		s.do("check", "rare", "unchanged", "1")
 		if got := s.do("reset", "rare").String(); !strings.HasSuffix(got, "1") {
 			t.Fatalf("after reload %d, CL.RESET answers %s for a rule that had no key", reload, got)
@@ -36,9 +36,11 @@ func TestReloadsLeaveOnlySuffixesInUse(t *testing.T) {
 	if suffixes > maxSuffixes {
 		t.Errorf("%d suffixes are left of %d, want at most %d", suffixes, reloads*rules, maxSuffixes)
 	}
-	for _, caller := range []string{"early", "late"} {
-		if got := s.do("reset", caller).String(); !strings.HasSuffix(got, fmt.Sprint(reloads)) {
-			t.Errorf("CL.RESET %s: got %s, want a counter for each of %d files", caller, got, reloads)
+	for reload := range reloads {
+		for _, caller := range []string{"early", "late"} {
+			if got := s.do("reset", fmt.Sprint(caller, reload)).String(); !strings.HasSuffix(got, "1") {
+				t.Errorf("CL.RESET %s%d: got %s, want its counter of that file", caller, reload, got)
+			}
 		}
 	}
 }

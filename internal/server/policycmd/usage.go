@@ -11,13 +11,29 @@ import (
 	"github.com/cellserver/cellserver/resp"
 )
 
-// Usage answers CL.USAGE id [policy ...]. It changes nothing.
+// Usage answers CL.USAGE id [policy ...]. It changes nothing, but shows the usage where the caller's next call will move it.
 func (s *Service) Usage(call Call, out *resp.Writer) error {
 	e, w := s.on(&call.Key)
 	as, parts, err := s.openEach(e, w, call)
 	if err != nil {
 		return err
 	}
+	e.Suppose(func() {
+		changes := e.ChangeCount()
+		for i := 0; err == nil && i < len(parts); i++ {
+			as, err = s.catchUpPolicy(w, parts[i], as)
+		}
+		if e.ChangeCount() != changes {
+			call.Tally = nil // it has the tickets under their former counters
+		}
+		if err == nil {
+			err = s.writeUsage(out, e, w, parts, as, &call)
+		}
+	})
+	return err
+}
+
+func (s *Service) writeUsage(out *resp.Writer, e *engine.Engine, w *worker, parts []part, as policy.Assignments, call *Call) error {
 	as = as.WithoutNotes()
 	valueOf := func(subject string) string {
 		if a := as.Find(subject); a != nil {
@@ -37,7 +53,7 @@ func (s *Service) Usage(call Call, out *resp.Writer) error {
 	out.BulkString("policies")
 	out.Array(len(parts))
 	for _, p := range parts {
-		if err := s.writePolicy(out, e, w, p, as, &call); err != nil {
+		if err := s.writePolicy(out, e, w, p, as, call); err != nil {
 			return err
 		}
 	}
@@ -59,11 +75,8 @@ func (s *Service) openEach(e *engine.Engine, w *worker, call Call) (as policy.As
 	for i := 0; len(c.parts) == 0 && i < len(c.file.Policies); i++ {
 		parts = append(parts, part{policy: c.file.Policies[i], quantity: 1})
 	}
-	as, err = limitstate.DecodeAssignments(nil, slices.Clone(e.PeekString(&c.key)), nowMillis(e))
-	if err != nil {
-		return nil, nil, errAssignments
-	}
-	return as, parts, nil
+	as, err = readAssignments(e, &c.key)
+	return as, parts, err
 }
 
 // canApply reports whether this node knows what an assignment names.
@@ -121,9 +134,6 @@ func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p p
 	v := verdict{decisive: -1}
 	w.decisions = slices.Grow(w.decisions[:0], len(c.limits))
 	c.first, c.decisions = 0, w.decisions[:len(c.limits)]
-	if w.noteSuffixes(c); w.hasAliases(e) {
-		s.followAliases(w, c)
-	}
 	v.bar(c)
 	if err := w.probe([]*Check{c}, &v); err != nil {
 		return err

@@ -24,7 +24,7 @@ func CheckFiles(c *config.Config, users *acl.Store) (unread []error, faults erro
 		return nil, err
 	}
 	silent.SetLevel("nothing")
-	policies, ofPolicies := policycmd.New(c.Path(c.PolicyFile), shard.New(1), silent)
+	policies, ofPolicies := policycmd.New(c.Path(c.PolicyFile), shard.New(1).ForPolicies(), silent, func() int64 { return 0 })
 	c.Warnings = append(c.Warnings, policies.Warnings()...)
 	for _, err := range []error{loadUsers(c, users, silent), ofPolicies, loadTLS(c), peer.CheckClientCertificate(c, silent)} {
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {

@@ -280,7 +280,7 @@ func (m *crashModel) crash() {
 		m.disk.Crash()
 	}
 	old, options := m.Shards, m.Options
-	options.Shards = shard.New(old.Count())
+	options.Shards = shard.New(old.Count()).ForPolicies()
 	m.Store = New(options)
 	m.load()
 	m.Shards.SetMinTTL(m.minTTL)

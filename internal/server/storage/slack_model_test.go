@@ -84,7 +84,7 @@ func (m *crashModel) writePolicies() {
 
 func (m *crashModel) startPolicies() {
 	var err error
-	m.policies, err = policycmd.New(m.file, m.Shards, m.Log)
+	m.policies, err = policycmd.New(m.file, m.Shards, m.Log, m.Shards.At(0).Engine().Now)
 	m.must(err)
 	m.policies.Changed = m.CountsChanged
 }

@@ -44,7 +44,7 @@ func newFixture(t *testing.T, disk *vfstest.Disk, lines ...string) *fixture {
 	f := &fixture{t: t, disk: disk, logged: logged}
 	f.Store = New(Options{
 		Disk: disk, Config: func() *config.Config { return c }, Log: log, Clock: unittest.Clock(),
-		Shards: shard.New(2), Stream: replication.NewStream(replication.History{ID: "initial"}, 1<<10),
+		Shards: shard.New(2).ForPolicies(), Stream: replication.NewStream(replication.History{ID: "initial"}, 1<<10),
 
 		Scripts: &scriptstore.Store{Cache: script.New(script.Options{})},
 

@@ -17,6 +17,7 @@ import (
 
 type customer struct {
 	policy.Account
+	Used        func(*policy.Limit) int64
 	assignments policy.Assignments
 	bans        map[string]bool // by policy
 	isReset     bool            // so nothing is used, and no ban applies
@@ -158,7 +159,7 @@ func (c customer) with(words []string, answer *previewAnswer) (_ customer, err e
 	default:
 		return c, errPreview
 	}
-	c.assignments = c.Follow(c.assignments, after)
+	c.assignments = c.Follow(c.Stamp(c.assignments, after), nil)
 	return c, nil
 }
 
