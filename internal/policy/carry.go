@@ -90,18 +90,19 @@ func (ac Account) EachChange(before, after Assignments, hasUsage func(*Limit) bo
 				continue
 			}
 			hasSameCycle := to.Rule.Calendar == nil || from.Rule.NamesDay == to.Rule.NamesDay && bytes.Equal(oldCycle, cycle)
-			if hasSameCycle && !movesUsage(from, to) || !hasUsage(to) {
+			if hasSameCycle && !MovesUsage(from, to) || !hasUsage(to) {
 				continue
 			}
 			from, to = ac.Resolver.onCycle(new(Choice), from, oldCycle), ac.Resolver.onCycle(new(Choice), to, cycle)
-			if movesUsage(from, to) {
+			if MovesUsage(from, to) {
 				visit(p, from, to)
 			}
 		}
 	}
 }
 
-func movesUsage(from, to *Limit) bool {
+// MovesUsage reports whether a change of rule needs Carry: the limit has another counter, or a smaller burst.
+func MovesUsage(from, to *Limit) bool {
 	return from.KeySuffix != to.KeySuffix || !to.Rule.Window && from.Rule.Burst > to.Rule.Burst
 }
 

@@ -34,6 +34,18 @@ func (as Assignments) monthOfCount(l *Limit) int64 {
 	return month * nanosPerMilli
 }
 
+// HasFreshMonth reports whether a limit's count has come from a month that began within the last 24 hours, so that no
+// further change starts it at 0.
+func (ac Account) HasFreshMonth(as Assignments, l *Limit) bool {
+	began := as.monthOfCount(l)
+	return began != 0 && began > ac.Now-int64(freshFor)
+}
+
+// WithFreshMonth makes HasFreshMonth true, for assignments that were read from CL.USAGE and so lack the notes.
+func (ac Account) WithFreshMonth(as Assignments, l *Limit) Assignments {
+	return as.withStart(l, ac.Now, ac.Now, ac.Now+int64(freshFor))
+}
+
 // countOf names a window's counter in a note. Unlike periodOf, it tells those outside the calendar apart.
 func countOf(l *Limit) string {
 	if l.Rule.Calendar == nil {

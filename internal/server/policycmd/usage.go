@@ -34,7 +34,7 @@ func (s *Service) Usage(call Call, out *resp.Writer) error {
 }
 
 func (s *Service) writeUsage(out *resp.Writer, e *engine.Engine, w *worker, parts []part, as policy.Assignments, call *Call) error {
-	as = as.WithoutNotes()
+	withNotes, as := as, as.WithoutNotes()
 	valueOf := func(subject string) string {
 		if a := as.Find(subject); a != nil {
 			return string(a.Value)
@@ -53,7 +53,7 @@ func (s *Service) writeUsage(out *resp.Writer, e *engine.Engine, w *worker, part
 	out.BulkString("policies")
 	out.Array(len(parts))
 	for _, p := range parts {
-		if err := s.writePolicy(out, e, w, p, as, call); err != nil {
+		if err := s.writePolicy(out, e, w, p, withNotes, call); err != nil {
 			return err
 		}
 	}
@@ -180,7 +180,8 @@ func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p p
 		if l.Rule.Unlimited {
 			standing.Limit, standing.Remaining, c.decisions[i].RetryAfter = -1, -1, -1
 		}
-		out.Map(13)
+		hasFreshMonth := policy.Account{Now: e.Now()}.HasFreshMonth(as, l.Limit)
+		out.Map(13 + int(flag(hasFreshMonth)))
 		writeText(out, "name", l.Name)
 		writeText(out, "rule", l.Rule.String())
 		writeText(out, "rule_from", ruleSource(l.Limit))
@@ -197,6 +198,9 @@ func (s *Service) writePolicy(out *resp.Writer, e *engine.Engine, w *worker, p p
 		}
 		writeInt(out, "reserved", used)
 		writeIntIf(out, "lease_ms", l.Lease.Milliseconds(), l.Concurrent)
+		if hasFreshMonth {
+			writeInt(out, "fresh_month", 1)
+		}
 	}
 	return nil
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/cellserver/cellserver/internal/policy/describe"
 )
 
-// This file tells beforehand what a change does to a customer: which limits refuse at once or move to
-// another counter, and what becomes of top-ups. It has the server's own resolver choose the limits before
-// and after, so it knows none of the rules of precedence.
+// This file tells beforehand what a change does to a customer: which usage then applies, which limits refuse at
+// once, and what becomes of top-ups. It has the server's own code choose the limits and carry the usage over, so it
+// knows none of those rules.
 
 // A previewRequest has the commands that the page would send, without the identity.
 type previewRequest struct {
@@ -23,18 +23,22 @@ type previewRequest struct {
 }
 
 type previewAnswer struct {
-	Anew    []newCount    `json:"anew"`
+	Usage   []newUsage    `json:"usage"`
 	Refused []newRefusal  `json:"refused"`
 	TopUps  []topUpChange `json:"top_ups"`
 	Rule    string        `json:"rule,omitempty"` // of an override among the commands, in words
 	Lowers  bool          `json:"lowers"`         // that override allows less than the limit that it hides
 }
 
-// A newCount is a limit whose usage does not carry over.
-type newCount struct {
-	Name   string `json:"name"`   // with its policy
-	Before string `json:"before"` // the rules, in words
-	After  string `json:"after"`
+// A newUsage is how a limit whose rule or top-up changes stands afterwards.
+type newUsage struct {
+	Name       string `json:"name"`  // with its policy
+	Rule       string `json:"rule"`  // in words
+	Limit      int64  `json:"limit"` // with a top-up; -1: unlimited
+	Used       int64  `json:"used"`
+	UsedBefore int64  `json:"used_before"`
+	ResetsAt   int64  `json:"resets_at,omitempty"` // Unix ms, for a calendar's period
+	IsFresh    bool   `json:"is_fresh"`            // a fresh month begins, so what was used does not carry over
 }
 
 // A newRefusal is a limit or a ban that refuses the next call only after the change.
@@ -85,7 +89,7 @@ func (p *Port) preview(s *consoleSession, r previewRequest) (answer previewAnswe
 	return answer, failure
 }
 
-// inspectCounter returns the usage in a counter that CL.USAGE does not show, such as that of a former plan.
+// inspectCounter returns the usage in a counter that CL.USAGE does not show, such as a window that a bucket hides.
 // It is 0 if the server will not tell.
 func (p *Port) inspectCounter(s *consoleSession, id string, l *policy.Limit) (used int64, err error) {
 	arguments, _, err := describe.InspectArguments(l.Rule.Stored())
@@ -102,7 +106,8 @@ func (p *Port) inspectCounter(s *consoleSession, id string, l *policy.Limit) (us
 }
 
 func previewChange(before customer, r previewRequest) (answer previewAnswer, err error) {
-	answer = previewAnswer{Anew: []newCount{}, Refused: []newRefusal{}, TopUps: []topUpChange{}}
+	answer = previewAnswer{Usage: []newUsage{}, Refused: []newRefusal{}, TopUps: []topUpChange{}}
+	before.callPlan = r.CallPlan
 	after := before
 	for _, words := range r.Commands {
 		if after, err = after.with(words, &answer); err != nil {
@@ -113,19 +118,17 @@ func previewChange(before customer, r previewRequest) (answer previewAnswer, err
 		if after.isBanned(p) && !before.isBanned(p) {
 			answer.Refused = append(answer.Refused, newRefusal{Name: p.Name})
 		}
-		old, limits := before.limits(p, r.CallPlan), after.limits(p, r.CallPlan)
+		old, limits := before.limits(p), after.limits(p)
 		for _, l := range limits {
 			was, _ := policy.Named(old, []byte(l.Name))
 			if answer.Rule != "" && was != nil && policy.AllowsLess(was, l) {
 				answer.Lowers = true
 			}
-			keepsCounter := was != nil && policy.SameCounter(was, l)
-			if was != nil && !keepsCounter && !after.isReset {
-				answer.Anew = append(answer.Anew, newCount{p.Name + " " + l.Name, describe.Rule(was.Rule), describe.Rule(l.Rule)})
+			if usage, ok := usageAfter(was, l, before, after); ok && !after.isReset {
+				answer.Usage = append(answer.Usage, usage)
 			}
-			// A limit that goes on refusing is no news, unless the wait is now for another counter.
-			isKnown := func() bool { return was != nil && (keepsCounter || capacity(was) == 0) && before.isRefusedBy(was) }
-			if after.isRefusedBy(l) && !isKnown() {
+			// A limit that goes on refusing is no news.
+			if after.isRefusedBy(l) && (was == nil || !before.isRefusedBy(was)) {
 				answer.Refused = append(answer.Refused, newRefusal{p.Name + " " + l.Name, describe.Rule(l.Rule), l.Extra, capacity(l) == 0})
 			}
 		}
@@ -136,6 +139,25 @@ func previewChange(before customer, r previewRequest) (answer previewAnswer, err
 		}
 	}
 	return answer, nil
+}
+
+// usageAfter returns a limit's usage after the change, unless the change leaves the limit as it is. was may be nil.
+func usageAfter(was, l *policy.Limit, before, after customer) (usage newUsage, ok bool) {
+	usage = newUsage{
+		Name: l.Policy + " " + l.Name, Rule: describe.Rule(l.Rule), Limit: capacity(l), Used: after.used(l),
+		IsFresh: after.moved[l.KeySuffix].isFresh,
+	}
+	if l.Rule.Unlimited {
+		usage.Limit = -1
+	}
+	if l.Rule.Calendar != nil {
+		usage.ResetsAt = l.Rule.Calendar.End(after.Now) / int64(time.Millisecond)
+	}
+	if was == nil {
+		return usage, true
+	}
+	usage.UsedBefore = before.used(was)
+	return usage, describe.Rule(was.Rule) != usage.Rule || capacity(was) != capacity(l)
 }
 
 // followTopUp tells what becomes of a limit's top-up, unless it has none, or that stays as it is or is removed.

@@ -3,6 +3,7 @@ package web
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,10 +18,17 @@ import (
 
 type customer struct {
 	policy.Account
-	Used        func(*policy.Limit) int64
 	assignments policy.Assignments
-	bans        map[string]bool // by policy
-	isReset     bool            // so nothing is used, and no ban applies
+	callPlan    string                    // that the application names in its calls, if any
+	stored      func(*policy.Limit) int64 // the usage in a limit's counter before any command
+	moved       map[string]movedCount     // by the key suffix of the counter to which a command has moved it
+	bans        map[string]bool           // by policy
+	isReset     bool                      // so nothing is used, and no ban applies
+}
+
+type movedCount struct {
+	used    int64
+	isFresh bool // a fresh month has dropped what was used
 }
 
 var errPreview = errors.New("the console cannot preview this command")
@@ -36,7 +44,6 @@ func readCustomer(set *policy.Set, usage object, now time.Time, inspect func(*po
 			shown[textOf(p, "policy")+" "+textOf(l, "name")] = l
 		}
 	}
-	spentEarlier := map[string]int64{} // of each top-up, in the counters of other periods
 	for _, o := range toObjects(usage, "assignments") {
 		subject, _ := cutSubject([]string{textOf(o, "kind"), textOf(o, "policy"), textOf(o, "limit")})
 		a := limitstate.Assignment{Subject: []byte(subject), Value: []byte(textOf(o, "value")), EndMillis: limitstate.Lasting}
@@ -44,9 +51,7 @@ func readCustomer(set *policy.Set, usage object, now time.Time, inspect func(*po
 			a.EndMillis = intOf(o, "ends_at") * 1000
 		}
 		if o["kind"] == "extra" {
-			name, sum := textOf(o, "policy")+" "+textOf(o, "limit"), amountOf(a)
-			a.Value = extraValue(o, shown[name])
-			spentEarlier[name] = max(0, sum-amountOf(a))
+			a.Value = extraValue(o, shown[textOf(o, "policy")+" "+textOf(o, "limit")])
 		}
 		if subject != "" {
 			c.assignments = c.assignments.With(a)
@@ -56,17 +61,22 @@ func readCustomer(set *policy.Set, usage object, now time.Time, inspect func(*po
 		}
 	}
 	present, inspected := c, map[string]int64{}
-	c.Used = func(l *policy.Limit) int64 {
-		same, _ := policy.Named(present.limits(set.Policy([]byte(l.Policy)), ""), []byte(l.Name))
+	c.stored = func(l *policy.Limit) int64 {
+		same, _ := policy.Named(present.limits(set.Policy([]byte(l.Policy))), []byte(l.Name))
 		if o := shown[l.Policy+" "+l.Name]; o != nil && same != nil && policy.SameCounter(same, l) {
 			return intOf(o, "used")
 		}
 		if _, isKnown := inspected[l.KeySuffix]; !isKnown {
 			inspected[l.KeySuffix] = inspect(l)
 		}
-		// What a top-up has paid for in that counter is added to it again when it returns there.
-		used := inspected[l.KeySuffix]
-		return used - min(spentEarlier[l.Policy+" "+l.Name], max(0, used-l.Rule.Count))
+		return inspected[l.KeySuffix]
+	}
+	for _, p := range set.Policies {
+		for _, l := range c.limits(p) {
+			if shown[l.Policy+" "+l.Name]["fresh_month"] == int64(1) {
+				c.assignments = c.WithFreshMonth(c.assignments, l)
+			}
+		}
 	}
 	return c
 }
@@ -107,8 +117,8 @@ func cutSubject(words []string) (subject string, rest []string) {
 // plainSubjects lacks the block. The limits behind one matter as soon as it ends.
 var plainSubjects = map[string]string{"PLAN": policy.PlanSubject, "CYCLE": policy.CycleSubject, "EXEMPT": policy.ExemptSubject}
 
-func (c customer) limits(p *policy.Policy, callPlan string) []*policy.Limit {
-	return slices.Clone(c.Resolver.Choose(c.Set, p, []byte(callPlan), c.assignments, c.Now).Limits)
+func (c customer) limits(p *policy.Policy) []*policy.Limit {
+	return slices.Clone(c.Resolver.Choose(c.Set, p, []byte(c.callPlan), c.assignments, c.Now).Limits)
 }
 
 func (c customer) isExempt() bool { return c.assignments.Find(policy.ExemptSubject) != nil }
@@ -119,7 +129,7 @@ func (c customer) isBanned(p *policy.Policy) bool {
 
 // isRefusedBy reports whether a limit has no room for a call that costs 1.
 func (c customer) isRefusedBy(l *policy.Limit) bool {
-	return !l.NeverRefuses && !c.isExempt() && (capacity(l) == 0 || !c.isReset && c.Used(l) >= capacity(l))
+	return !l.NeverRefuses && !c.isExempt() && (capacity(l) == 0 || c.used(l) >= capacity(l))
 }
 
 // suspendsLater reports whether a top-up will be suspended once all that ends before it has ended.
@@ -148,6 +158,7 @@ func (c customer) with(words []string, answer *previewAnswer) (_ customer, err e
 	var after policy.Assignments
 	switch subject, rest := cutSubject(words[1:]); {
 	case slices.Equal(words, []string{"CL.UNASSIGN", "ALL"}):
+		after = c.assignments.OnlyUsageNotes()
 	case slices.Equal(words, []string{"CL.UNASSIGN", "PLAN", "LASTING"}):
 		after = c.assignments.WithoutLike(limitstate.Assignment{Subject: []byte(subject), EndMillis: limitstate.Lasting})
 	case words[0] == "CL.UNASSIGN" && subject != "":
@@ -159,8 +170,43 @@ func (c customer) with(words []string, answer *previewAnswer) (_ customer, err e
 	default:
 		return c, errPreview
 	}
-	c.assignments = c.Follow(c.Stamp(c.assignments, after), nil)
-	return c, nil
+	return c.changeTo(after), nil
+}
+
+func (c customer) used(l *policy.Limit) int64 {
+	if c.isReset {
+		return 0
+	}
+	if count, isMoved := c.moved[l.KeySuffix]; isMoved {
+		return count.used
+	}
+	return c.stored(l)
+}
+
+// changeTo returns the customer with other assignments, and with its usage where the server would then have it.
+func (c customer) changeTo(assignments policy.Assignments) customer {
+	after := c
+	after.assignments, after.moved = c.Stamp(c.assignments, assignments), map[string]movedCount{}
+	maps.Copy(after.moved, c.moved)
+	for _, p := range c.Set.Policies {
+		old := c.limits(p)
+		for _, to := range after.limits(p) {
+			from, _ := policy.Named(old, []byte(to.Name))
+			sharesCount := from != nil && from.Rule.Window == to.Rule.Window && !to.Concurrent
+			if !sharesCount || !policy.MovesUsage(from, to) {
+				continue
+			}
+			count := policy.Count{Calendar: from.Rule.Calendar, Allowance: from.Rule.Count, Used: c.used(from), At: c.Now}
+			moved := c.moved[from.KeySuffix]
+			if count.Used > 0 {
+				after.assignments, moved.used = c.Carry(after.assignments, count, to)
+				moved.isFresh = moved.used == 0 && policy.StartsFreshMonth(count.Calendar, to.Rule.Calendar, c.Now)
+			}
+			after.moved[to.KeySuffix] = moved
+		}
+	}
+	after.assignments = c.Follow(after.assignments, nil)
+	return after
 }
 
 // assign carries out CL.ASSIGN for a plan, a billing day or an override. The page gives each end with EXAT.

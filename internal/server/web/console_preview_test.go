@@ -8,7 +8,7 @@ import (
 	"github.com/cellserver/cellserver/internal/policy"
 )
 
-func TestPreviewNamesTheLimitsThatStartAnew(t *testing.T) {
+func TestPreviewNamesTheLimitsThatChange(t *testing.T) {
 	set, err := policy.Parse("test", `api minute 100/1m
 api month 10000/month
 api:pro minute 1000/1m
@@ -28,24 +28,24 @@ reports month 5/month:1
 		return all
 	}
 	for _, row := range []struct{ before, callPlan, change, want string }{
-		{"", "", "ASSIGN PLAN pro", "api minute"},
+		{"", "", "ASSIGN PLAN pro", "api minute, api month"},
 		{"", "pro", "ASSIGN PLAN pro", ""},
 		{"ASSIGN PLAN daily", "", "UNASSIGN PLAN", "api month"},
 		{"ASSIGN PLAN pro EXAT 9", "", "ASSIGN PLAN daily", ""},
 		{"ASSIGN PLAN pro EXAT 9", "", "ASSIGN PLAN daily; ASSIGN PLAN daily EXAT 1", "api minute, api month"},
 		{"ASSIGN PLAN pro EXAT 9; ASSIGN PLAN pro", "", "ASSIGN PLAN pro EXAT 1", ""},
-		{"ASSIGN LIMIT api minute 5/1m", "", "ASSIGN PLAN pro", ""},
+		{"ASSIGN LIMIT api minute 5/1m", "", "ASSIGN PLAN pro", "api month"},
 		{"", "", "ASSIGN CYCLE 15", "api month"},
 		{"", "", "ASSIGN CYCLE 1", ""},
 		{"ASSIGN CYCLE 15", "", "ASSIGN CYCLE 15@Europe/Berlin", "api month"},
 		{"ASSIGN CYCLE 15", "", "UNASSIGN CYCLE", "api month"},
 		{"ASSIGN LIMIT api month 9/month:15", "", "UNASSIGN LIMIT api month", "api month"},
-		{"ASSIGN CYCLE 15; ASSIGN LIMIT api month 9/month:15", "", "UNASSIGN LIMIT api month", ""},
+		{"ASSIGN CYCLE 15; ASSIGN LIMIT api month 9/month:15", "", "UNASSIGN LIMIT api month", "api month"},
 		{"ASSIGN LIMIT api month 9/month", "", "ASSIGN CYCLE 15", "api month"},
 		{"", "", "ASSIGN LIMIT api minute 200/min EXAT 9", "api minute"},
 		{"", "", "ASSIGN LIMIT api minute 1000/1M EXAT 9", "an M may mean a minute or a month: write 1000/1m or 1000/month"},
 		{"", "", "ASSIGN CYCLE 32", "invalid billing day: want a day from 1 to 31, and perhaps a time and a time zone, as in 15, 15T18:30 or 15T18:30:07@Europe/Berlin"},
-		{"ASSIGN CYCLE 15", "", "ASSIGN CYCLE 15@Etc/UTC", ""},
+		{"ASSIGN CYCLE 15", "", "ASSIGN CYCLE 15@Etc/UTC", "api month"},
 		{"", "", "ASSIGN PLAN pro EX 9", errPreview.Error()},
 		{"", "", "ASSIGN EXTRA api month 5", errPreview.Error()},
 		{"", "", "ASSIGN", errPreview.Error()},
@@ -60,7 +60,7 @@ reports month 5/month:1
 		}
 		answer, err := previewChange(before, previewRequest{CallPlan: row.callPlan, Commands: commands(row.change)})
 		var names []string
-		for _, each := range answer.Anew {
+		for _, each := range answer.Usage {
 			names = append(names, each.Name)
 		}
 		if err != nil {

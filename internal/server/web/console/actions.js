@@ -149,6 +149,6 @@ export const changeBillingDay = (customer) => openChange(customer, ({ id, cycle 
       const begins = time.trim() ? `${day}T${time.trim()}` : day;
       return [day ? ["CL.ASSIGN", "CYCLE", zone.trim() ? `${begins}@${zone.trim()}` : begins] : ["CL.UNASSIGN", "CYCLE"]];
     },
-    done: ({ day }) => [name(id), day ? ` has the billing day ${day}.` : " has no billing day."],
+    done: ({ day, time }) => [name(id), day ? ` has the billing day ${day}${time.trim() && " at " + time.trim()}.` : " has no billing day."],
   };
 });

@@ -3,6 +3,7 @@ package consoletest
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"strings"
@@ -205,8 +206,37 @@ func TestConsoleChangesAtAnotherNode(t *testing.T) {
 	}
 }
 
+// billingDays returns one whose month began an hour ago, and one whose month began several days ago. Neither is a limit's default.
+func billingDays(t *testing.T) (today, later string) {
+	began := frozenTime(t).UTC().Add(-time.Hour).Truncate(time.Minute).Add(time.Second)
+	return began.Format("2T15:04:05"), fmt.Sprint(2 + (began.Day()+10)%27)
+}
+
+// usageInConsole returns the usage and the size of each of a customer's limits.
+func usageInConsole(t *testing.T, s *testServer, id string) map[string][2]int {
+	var answer struct {
+		Policies []struct {
+			Policy string
+			Limits []struct {
+				Name        string
+				Used, Limit int
+			}
+		}
+	}
+	if failure := postAsSupport(t, s, "/customer", map[string]any{"ID": id}, &answer); failure != "" {
+		t.Fatal(failure)
+	}
+	usage := map[string][2]int{}
+	for _, p := range answer.Policies {
+		for _, l := range p.Limits {
+			usage[p.Policy+" "+l.Name] = [2]int{l.Used, l.Limit}
+		}
+	}
+	return usage
+}
+
 // TestConsolePreviewsAChange: the preview names the limits that then refuse, and the top-ups that then are
-// suspended or end at another time.
+// suspended or end at another time. The usage that it gives is the one that the server has after the change.
 func TestConsolePreviewsAChange(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, policyFileWith(t, `
@@ -224,6 +254,8 @@ func TestConsolePreviewsAChange(t *testing.T) {
 		login        tries   1/1h log ban 1h`, withMetrics(t)))
 	addSupportUser(t, s)
 	c := dial(t, s)
+	today, later := billingDays(t)
+	days := strings.NewReplacer("TODAY", today, "LATER", later)
 	for i, row := range []struct{ before, change, want string }{
 		{"ASSIGN PLAN pro; CHARGE tokens 999", "UNASSIGN PLAN", ""},
 		{"ASSIGN PLAN pro; CHARGE tokens 1000", "UNASSIGN PLAN", "tokens quota refuses"},
@@ -243,20 +275,30 @@ func TestConsolePreviewsAChange(t *testing.T) {
 		{"CHARGE soft 20", "ASSIGN PLAN strict", "soft quota refuses"},
 		{"", "ASSIGN PLAN off", "exports day refuses"},
 		{"ASSIGN PLAN pro; CHARGE tokens 1000", "UNASSIGN ALL; RESET", ""},
-		// Usage waits in the counter of a former plan or billing day.
-		{"CHARGE tokens 1000; ASSIGN PLAN daily", "UNASSIGN PLAN", "tokens quota refuses, tokens quota starts anew"},
-		{"CHARGE tokens 1000; ASSIGN CYCLE 15", "UNASSIGN CYCLE", "tokens quota refuses, tokens quota starts anew, soft quota starts anew"},
-		{"ASSIGN EXTRA tokens quota 5; CHARGE tokens 1003; ASSIGN CYCLE 15", "UNASSIGN CYCLE",
-			"tokens quota moves, tokens quota starts anew, soft quota starts anew"},
-		{"ASSIGN EXTRA tokens quota 5; CHARGE tokens 1005; ASSIGN CYCLE 15", "UNASSIGN CYCLE",
-			"tokens quota refuses, tokens quota starts anew, soft quota starts anew"},
+		// Usage moves with the limit's name. TODAY is a billing day that began an hour ago, and LATER any other.
+		{"CHARGE tokens 100", "ASSIGN PLAN daily", "tokens quota refuses"},
+		{"CHARGE tokens 1000; ASSIGN PLAN daily", "UNASSIGN PLAN", ""},
+		{"CHARGE api 5", "ASSIGN LIMIT api minute 20/1h EXAT 7000000000", ""},
+		{"CHARGE api 5", "ASSIGN LIMIT api minute 2/1h EXAT 7000000000", "api minute refuses"},
+		{"CHARGE tokens 400", "ASSIGN CYCLE LATER", ""},
+		{"CHARGE tokens 400; ASSIGN CYCLE LATER", "UNASSIGN CYCLE", ""},
+		{"ASSIGN PLAN pro EX 60; CHARGE tokens 400", "ASSIGN PLAN daily; ASSIGN PLAN daily EXAT 1", "tokens quota refuses"},
 		{"ASSIGN CYCLE 15@Asia/Kolkata; ASSIGN EXTRA tokens quota 5; CHARGE tokens 1000", "ASSIGN CYCLE 15@Asia/Calcutta", ""},
-		{"ASSIGN EXTRA tokens quota 5", "ASSIGN CYCLE 15", "tokens quota moves, tokens quota starts anew, soft quota starts anew"},
-		{"ASSIGN PLAN year; ASSIGN EXTRA tokens quota 5", "ASSIGN PLAN daily", "tokens quota is suspended, tokens quota starts anew"},
+		{"ASSIGN EXTRA tokens quota 5; CHARGE tokens 1003", "ASSIGN CYCLE LATER", "tokens quota moves"},
+		{"ASSIGN PLAN year; ASSIGN EXTRA tokens quota 5", "ASSIGN PLAN daily", "tokens quota is suspended"},
+		{"ASSIGN PLAN year; ASSIGN EXTRA tokens quota 5; CHARGE tokens 9002", "ASSIGN PLAN daily", "tokens quota refuses, tokens quota is suspended"},
 		{"ASSIGN PLAN pro EX 1; ASSIGN EXTRA tokens quota 5", "ASSIGN PLAN daily", "tokens quota is suspended"},
-		{"ASSIGN EXTRA tokens quota 5", "ASSIGN LIMIT tokens quota 5/1m EXAT 7000000000", "tokens quota is suspended, tokens quota starts anew"},
+		// A bucket and a window do not share a count, so the window's waits.
+		{"ASSIGN EXTRA tokens quota 5; CHARGE tokens 9", "ASSIGN LIMIT tokens quota 5/1m EXAT 7000000000", "tokens quota is suspended"},
+		{"CHARGE tokens 1000; ASSIGN LIMIT tokens quota 5/1m", "UNASSIGN LIMIT tokens quota", "tokens quota refuses"},
+		// A fresh month is granted once.
+		{"ASSIGN CYCLE LATER; CHARGE tokens 1000", "ASSIGN CYCLE TODAY", "tokens quota starts anew"},
+		{"ASSIGN CYCLE LATER; ASSIGN EXTRA tokens quota 5; CHARGE tokens 1003", "ASSIGN CYCLE TODAY", "tokens quota moves, tokens quota starts anew"},
+		{"ASSIGN CYCLE LATER; CHARGE tokens 1000; ASSIGN CYCLE TODAY; CHARGE tokens 7", "ASSIGN CYCLE LATER", ""},
+		{"ASSIGN CYCLE LATER; CHARGE tokens 1000; ASSIGN CYCLE TODAY; CHARGE tokens 7; ASSIGN CYCLE LATER", "ASSIGN CYCLE TODAY", ""},
 	} {
 		id := fmt.Sprint("c", i)
+		row.before, row.change = days.Replace(row.before), days.Replace(row.change)
 		run := func(lines string) {
 			for _, words := range consoleCommands(lines) {
 				if got := c.do(append([]string{words[0], id}, words[1:]...)...); strings.HasPrefix(got, "-") {
@@ -266,8 +308,13 @@ func TestConsolePreviewsAChange(t *testing.T) {
 		}
 		run(row.before)
 		var answer struct {
-			Refused, Anew []struct{ Name string }
-			TopUps        []struct {
+			Refused []struct{ Name string }
+			Usage   []struct {
+				Name        string
+				Used, Limit int
+				IsFresh     bool `json:"is_fresh"`
+			}
+			TopUps []struct {
 				Name        string
 				IsSuspended bool  `json:"is_suspended"`
 				NewEnd      int64 `json:"new_end"`
@@ -276,7 +323,15 @@ func TestConsolePreviewsAChange(t *testing.T) {
 		if failure := postAsSupport(t, s, "/preview", map[string]any{"ID": id, "Commands": consoleCommands(row.change)}, &answer); failure != "" {
 			t.Fatalf("%+v: %s", row, failure)
 		}
+		before := usageInConsole(t, s, id)
 		run(row.change)
+		after := usageInConsole(t, s, id)
+		for _, usage := range answer.Usage {
+			before[usage.Name] = [2]int{usage.Used, usage.Limit}
+		}
+		if !maps.Equal(before, after) && !strings.Contains(row.change, "RESET") {
+			t.Errorf("%+v: the preview gives the usage and limits %v, but the server has %v", row, before, after)
+		}
 		var said []string
 		for _, refusal := range answer.Refused {
 			said = append(said, refusal.Name+" refuses")
@@ -291,8 +346,10 @@ func TestConsolePreviewsAChange(t *testing.T) {
 				t.Errorf("%+v: %+v, but %s", row, topUp, usage)
 			}
 		}
-		for _, count := range answer.Anew {
-			said = append(said, count.Name+" starts anew")
+		for _, usage := range answer.Usage {
+			if usage.IsFresh {
+				said = append(said, usage.Name+" starts anew")
+			}
 		}
 		if got := strings.Join(said, ", "); got != row.want {
 			t.Errorf("%+v: %s", row, got)

@@ -88,7 +88,7 @@ func TestConsoleSupport(t *testing.T) {
 
 	// A bucket takes an override, which ends at midnight.
 	p.press("policies", "Raise: api minute")
-	p.shows("dialog-preview", "That is 200 per minute (40 at once).", "This starts a new count")
+	p.shows("dialog-preview", "That is 200 per minute (40 at once).", "api minute: 0 of 40 used")
 	p.confirm()
 	p.shows("policies", "0 of 40 used", "until "+midnight.Format("Mon 2 Jan"))
 	if got := c.run("CL.USAGE acme api"); !strings.Contains(got, fmt.Sprintf(`"200/1m burst 40" "ends_at" %d`, midnight.Unix())) {
@@ -98,7 +98,7 @@ func TestConsoleSupport(t *testing.T) {
 		t.Error("a raise can be raised")
 	}
 	p.press("policies", "End early: api minute")
-	p.shows("dialog-preview", "api minute: 200 per minute (40 at once) becomes 100 per minute (20 at once)")
+	p.shows("dialog-preview", "api minute: 0 of 20 used.100 per minute (20 at once)")
 	p.confirm()
 	p.press("assignments", "Remove: tokens month: 1,100,000 per month")
 	p.confirm()

@@ -57,7 +57,7 @@ func TestConsoleIsLegible(t *testing.T) {
 	exhaust(dial(t, s), strings.Repeat("y", 900))
 	p := openConsole(t, s)
 	p.shows("top", "name is cut")
-	const brokenWords = `[...document.querySelectorAll("th")].flatMap((th) =>
+	const brokenWords = `[...document.querySelectorAll("th:not(:has(span)), th span")].flatMap((th) =>
 		[...th.textContent.matchAll(/\S+/g)].filter((word) => {
 			const range = new Range()
 			range.setStart(th.firstChild, word.index)

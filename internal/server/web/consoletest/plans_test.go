@@ -24,8 +24,8 @@ search minute 2/1m sliding shadow
 `, withMetrics(t))
 }
 
-// TestConsoleFollowsACustomer: from a top-up over a trial and a billing day to the erasure, with a warning
-// before each change that starts a new count, and before no other.
+// TestConsoleFollowsACustomer: from a top-up over a trial and a billing day to the erasure, with the usage
+// that will apply before each change.
 func TestConsoleFollowsACustomer(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
@@ -36,11 +36,11 @@ func TestConsoleFollowsACustomer(t *testing.T) {
 	p.find("acme")
 	p.shows("verdict", "refused by the policy “tokens”", "A limit of 0 refuses all calls in “exports”.")
 	p.shows("policies", "Switched off", "Allows no calls")
-	changePlan := func(plan, warning string) {
+	changePlan := func(plan, want string) {
 		t.Helper()
 		p.press("summary", "Change plan")
 		p.enter("new-plan", plan)
-		if got := p.previewed(); !strings.HasSuffix(got, warning) || (got == "") != (warning == "") {
+		if got := p.previewed(); !strings.Contains(got, want) || strings.Contains(got, "new count") {
 			t.Errorf("before a change to %q: %q", plan, got)
 		}
 		p.confirm()
@@ -56,7 +56,7 @@ func TestConsoleFollowsACustomer(t *testing.T) {
 	p.confirm()
 	p.shows("policies", "1,000 of 3,500 used")
 	p.shows("verdict", "The next call through a policy passes, unless")
-	changePlan("pro", "this limit:api minute: 100 per minute (20 at once) becomes 1,000 per minute (200 at once)")
+	changePlan("pro", "After this change:tokens month: 1,000 of 52,500 used.50,000 per month. Resets on ")
 	p.shows("policies", "1,000 of 52,500 used")
 	p.press("policies", "Raise: tokens month")
 	p.shows("dialog-body", "added to its top-up of 2,500")
@@ -77,7 +77,7 @@ func TestConsoleFollowsACustomer(t *testing.T) {
 	p.shows("plan", "Plan pro")
 	p.Eval(`document.querySelector('[aria-label="Remove: exports day: 20 per day"]').focus()`)
 	p.key("Enter")
-	p.shows("dialog-preview", "exports day: 30 per week becomes 10 per day")
+	p.shows("dialog-preview", "exports day: 0 of 10 used.10 per day")
 	// A slow refresh that begins during the change's own, as the periodic one can, must not cost the focus.
 	p.Eval(`document.addEventListener("customerchange", () => setTimeout(() => {
 		const real = fetch;
@@ -105,7 +105,7 @@ func TestConsoleFollowsACustomer(t *testing.T) {
 	p.previewed()
 	p.Eval(`(document.getElementById("day").value = "15", document.getElementById("zone").value = "europe/berlin", document.getElementById("confirm").click())`)
 	p.shows("dialog-error", "Nothing has changed yet.")
-	p.shows("dialog-preview", "tokens month: unlimited per month becomes unlimited per month from day 15 (Europe/Berlin)")
+	p.shows("dialog-preview", "This moves the end of a top-up", "unlimited per month from day 15 (Europe/Berlin)")
 	if got := c.run("CL.USAGE acme"); strings.Contains(got, "Berlin") {
 		t.Errorf("before the second confirmation: %s", got)
 	}
@@ -129,6 +129,41 @@ func TestConsoleFollowsACustomer(t *testing.T) {
 	p.confirm()
 	p.shows("verdict", "No policy has anything stored for this ID")
 	c.expect("DBSIZE", "0")
+}
+
+// TestConsoleShowsTheUsageOfABillingDay: a change and its undoing keep the usage, and only a fresh month starts at 0.
+func TestConsoleShowsTheUsageOfABillingDay(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	s := startServer(t, withPlanPolicies(t))
+	c := dial(t, s)
+	today, later := billingDays(t)
+	c.expect("CL.ASSIGN acme CYCLE "+later+"T06:30", "OK")
+	p := openConsoleAsSupport(t, s)
+	for _, row := range []struct {
+		cycle, want string
+		isFresh     bool
+	}{
+		{later, "tokens month: 100 of 1,000 used.", false},
+		{later + "T06:30", "tokens month: 200 of 1,000 used.", false},
+		{today, "tokens month: 0 of 1,000 used, in place of 300.", true},
+		{later, "tokens month: 100 of 1,000 used.", false},
+		{today, "tokens month: 200 of 1,000 used.", false},
+	} {
+		c.run("CL.CHARGE acme tokens 100")
+		p.find("acme")
+		p.press("summary", "Billing day")
+		day, clock, _ := strings.Cut(row.cycle, "T")
+		p.enter("day", day)
+		p.enter("time", clock)
+		if got := p.previewed(); !strings.Contains(got, row.want) || strings.Contains(got, "new count") != row.isFresh {
+			t.Errorf("before a change to %s the dialog says %q, want %+v", row.cycle, got, row)
+		}
+		p.fitsWidths()
+		p.confirm()
+		p.shows("cycle", "Billing day "+strings.Replace(row.cycle, "T", " at ", 1))
+		p.shows("policies", strings.Fields(row.want)[2]+" of 1,000 used")
+	}
 }
 
 // TestConsoleGivesAPlanAnEnd: a trial leaves the lasting plan in place, and an end for the lasting plan cancels it.

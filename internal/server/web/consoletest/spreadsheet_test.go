@@ -69,7 +69,7 @@ func TestIDsSurviveLibreOffice(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, policyFileWith(t, "api month 5/month\napi:old month 6/month\napi:new month 7/month", withMetrics(t)))
 	c, ids, profile := dial(t, s), awkwardIDs(t), t.TempDir()
-	cycles := []string{"15", "1@Europe/Berlin"}
+	cycles := []string{"15", "1@Europe/Berlin", "15T18:30:07", "2T06:30@Asia/Tokyo"}
 	for i, id := range ids {
 		c.do("CL.ASSIGN", id, "PLAN", "old")
 		c.do("CL.ASSIGN", id, "CYCLE", cycles[i%len(cycles)])

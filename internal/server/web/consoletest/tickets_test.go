@@ -24,7 +24,7 @@ func TestConsoleShowsReservations(t *testing.T) {
 	p.fitsWidths()
 
 	p.press("policies", "Raise: streams open")
-	if got := p.previewed(); got != "That is 10 in flight." {
+	if got := p.previewed(); got != "That is 10 in flight.After this change:streams open: 5 of 10 used.10 in flight." {
 		t.Errorf("the preview is %q", got)
 	}
 	p.confirm()
