@@ -116,13 +116,9 @@ func (as Assignments) cutCycle() (cycle []byte, others Assignments) {
 
 // IsOfLine reports whether an identity's counter with that suffix is the one of a line in the file.
 func (ac Account) IsOfLine(p *Policy, as Assignments, suffix []byte) bool {
-	cycle := as.Find(CycleSubject)
-	if cycle == nil {
-		return p.suffixes[string(suffix)]
-	}
-	value, _ := as.cutCycle()
+	cycle, _ := as.cutCycle()
 	for _, l := range p.lines {
-		if bytes.HasPrefix(suffix, []byte(l.Stem())) && ac.Resolver.onCycle(new(Choice), l, value).KeySuffix == string(suffix) {
+		if bytes.HasPrefix(suffix, []byte(l.Stem())) && ac.Resolver.onCycle(new(Choice), l, cycle).KeySuffix == string(suffix) {
 			return true
 		}
 	}

@@ -181,7 +181,6 @@ func (f *file) add(l *Limit, number int) error {
 	p := s.policies[l.Policy]
 	if p == nil {
 		p = &Policy{Name: l.Policy, NameBytes: []byte(l.Policy), Concurrent: l.Rule.Concurrent, plans: map[string][]*Limit{}}
-		p.suffixes = map[string]bool{}
 		s.policies[p.Name], s.Policies = p, append(s.Policies, p)
 	}
 	siblings := p.Limits
@@ -237,7 +236,6 @@ func (f *file) complete(p *Policy) error {
 		f.warn(f.numbers[l], l.doubt(replaced), l.shadowWarning(replaced))
 		l.LowestCount = p.lowestCount(l)
 		l.complete()
-		p.suffixes[l.KeySuffix] = true
 		f.set.Lines = append(f.set.Lines, l.String())
 		f.set.HasCalendar = f.set.HasCalendar || l.Rule.Calendar != nil
 	}

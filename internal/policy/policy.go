@@ -42,7 +42,6 @@ type Policy struct {
 	NameBytes []byte              // the same, for tickets
 	plans     map[string][]*Limit // each with the limits that it inherits
 	lines     []*Limit            // of the policy and of all its plans
-	suffixes  map[string]bool     // of the lines' counters
 	names     int                 // that the lines have
 }
 

@@ -1,170 +1,17 @@
 package server
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/testutil/respclient"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
-
-// The ledger is what a billing department would write down: what was sold, and when each token was
-// spent. It has no counters, and works out periods with package time.
-
-const ledgerUnlimited = -1
-
-// shortPeriod is the one window outside the calendar.
-const shortPeriod = "6h"
-
-// ledgerPeriods are in the order of their lengths.
-var ledgerPeriods = []string{shortPeriod, "day", "week", "month", "year"}
-
-// A ledgerRule is a line of the policy file, or a contract that overrides it.
-type ledgerRule struct {
-	count        int64
-	period, zone string
-	shadow       bool
-}
-
-func (r ledgerRule) String() string {
-	count := fmt.Sprint(r.count)
-	if r.count == ledgerUnlimited {
-		count = "unlimited"
-	}
-	if r.period == shortPeriod {
-		return count + "/" + shortPeriod + " window"
-	}
-	return count + "/" + r.period + "@" + r.zone
-}
-
-// A priceList is the policy file: one limit, with a rule for each plan.
-type priceList struct {
-	limit string
-	rules map[string]ledgerRule // by plan; "" is the policy itself
-}
-
-func (p *priceList) file() (text string) {
-	for _, plan := range slices.Sorted(maps.Keys(p.rules)) {
-		text += fmt.Sprint(strings.TrimSuffix("tokens:"+plan, ":"), " ", p.limit, " ", p.rules[plan])
-		if p.rules[plan].shadow {
-			text += " shadow"
-		}
-		text += "\n"
-	}
-	return text
-}
-
-// A subscription says how periods are laid out. Each has a count of its own.
-type subscription struct {
-	limit, period, zone string
-	day                 int
-}
-
-// bounds returns the start and the end of the period in which an instant lies.
-func (s subscription) bounds(at time.Time) (start, end time.Time) {
-	if s.period == shortPeriod {
-		start = at.Truncate(6 * time.Hour)
-		return start, start.Add(6 * time.Hour)
-	}
-	zone := ledgerLocations()[s.zone]
-	year, month, day := at.In(zone).Date()
-	date := func(year int, month time.Month, day int) time.Time {
-		return time.Date(year, month, day, 0, 0, 0, 0, zone)
-	}
-	switch s.period {
-	case "day":
-		return date(year, month, day), date(year, month, day+1)
-	case "week":
-		monday := day - (int(at.In(zone).Weekday())+6)%7
-		return date(year, month, monday), date(year, month, monday+7)
-	case "year":
-		return date(year, 1, 1), date(year+1, 1, 1)
-	}
-	for month -= 2; !end.After(at); month++ {
-		start, end = end, date(year, month, min(s.day, date(year, month+1, 0).Day()))
-	}
-	return start, end
-}
-
-type ledgerEntry struct {
-	subscription
-	at      time.Time
-	tokens  int64
-	called  string // the plan that the call named
-	changes int    // of the customer's subscription until then
-}
-
-type ledgerCustomer struct {
-	id          string
-	plan, trial string
-	trialEnd    time.Time
-	day         int
-	zone        string
-	contracts   map[string]ledgerRule   // overrides, by limit
-	topUps      map[string]*ledgerTopUp // by limit
-	webhooks    []topUpWebhook
-	entries     []ledgerEntry
-
-	last      subscription
-	changes   int       // how often last has changed
-	commanded time.Time // when it last did, if that was by a command and left usage behind
-}
-
-func newLedgerCustomer(id string) ledgerCustomer {
-	return ledgerCustomer{id: id, contracts: map[string]ledgerRule{}, topUps: map[string]*ledgerTopUp{}}
-}
-
-func (c *ledgerCustomer) planAt(now time.Time) string {
-	if now.Before(c.trialEnd) {
-		return c.trial
-	}
-	return c.plan
-}
-
-// terms returns the customer's rule and subscription in a call that names a plan, or "".
-func (c *ledgerCustomer) terms(prices *priceList, now time.Time, called string) (ledgerRule, subscription) {
-	rule := prices.rules[cmp.Or(c.planAt(now), called)]
-	if contract, found := c.contracts[prices.limit]; found {
-		contract.shadow = rule.shadow
-		rule = contract
-	}
-	s := subscription{limit: prices.limit, period: rule.period, zone: rule.zone}
-	switch s.period {
-	case "month":
-		s.zone, s.day = cmp.Or(c.zone, s.zone), max(c.day, 1)
-	case shortPeriod:
-		s.zone = ""
-	}
-	s.zone = cmp.Or(ledgerAliases[s.zone], s.zone)
-	return rule, s
-}
-
-// sold returns how many tokens the customer may spend in the running period.
-func (c *ledgerCustomer) sold(prices *priceList, now time.Time, called string) int64 {
-	rule, s := c.terms(prices, now, called)
-	if rule.count == ledgerUnlimited {
-		return rule.count
-	}
-	return rule.count + c.topUps[prices.limit].raises(s, now)
-}
-
-// spent returns how many tokens the customer has spent in the running period. A refund stops at 0.
-func (c *ledgerCustomer) spent(s subscription, now time.Time) (tokens int64) {
-	start, _ := s.bounds(now)
-	for _, e := range c.entries {
-		if !e.at.Before(start) && e.subscription == s {
-			tokens = max(0, tokens+e.tokens)
-		}
-	}
-	return tokens
-}
 
 // A ledgerRun is a server, and the ledger that it must agree with.
 type ledgerRun struct {
@@ -174,28 +21,12 @@ type ledgerRun struct {
 	random    *rand.Rand
 	now       time.Time
 	prices    priceList
-	customers []ledgerCustomer
+	customers []*ledgerCustomer
 	history   []string
 	seen      map[string]int // how often each kind of event has occurred
 }
 
 func pickOf[T any](random *rand.Rand, of ...T) T { return of[random.IntN(len(of))] }
-
-var (
-	ledgerAliases = map[string]string{"Etc/UTC": "UTC", "US/Pacific": "America/Los_Angeles", "Asia/Katmandu": "Asia/Kathmandu"}
-	ledgerZones   = []string{
-		"UTC", "Etc/UTC", "Europe/Berlin", "America/Los_Angeles", "US/Pacific", "Pacific/Kiritimati", "Australia/Lord_Howe",
-		"Asia/Kathmandu", "Asia/Katmandu",
-	}
-)
-
-var ledgerLocations = sync.OnceValue(func() map[string]*time.Location {
-	locations := map[string]*time.Location{}
-	for _, name := range ledgerZones {
-		locations[name], _ = time.LoadLocation(name)
-	}
-	return locations
-})
 
 // want sends a command, and returns its reply, which must fit the pattern.
 func (r *ledgerRun) want(pattern string, words ...any) respclient.Reply {
@@ -219,7 +50,7 @@ func (r *ledgerRun) want(pattern string, words ...any) respclient.Reply {
 func (r *ledgerRun) fail(id, format string, args ...any) {
 	r.t.Helper()
 	own := slices.DeleteFunc(r.history, func(line string) bool { return !strings.Contains(line, id) && !strings.Contains(line, "LOAD") })
-	r.t.Fatalf("%s\nat %v:\n%s\nthe file:\n%s", strings.Join(own[max(0, len(own)-30):], "\n"), r.now.UTC(), fmt.Sprintf(format, args...), r.prices.file())
+	r.t.Fatalf("%s\nat %v:\n%s\nthe file:\n%s", strings.Join(own[max(0, len(own)-20):], "\n"), r.now.UTC(), fmt.Sprintf(format, args...), r.prices.file())
 }
 
 // webhook sends a change, and often repeats it, as a billing system does.
@@ -230,222 +61,264 @@ func (r *ledgerRun) webhook(kind string, words ...any) {
 	}
 }
 
-// passTime goes on by some hours, or to a second on either side of the end of a customer's period.
-func (r *ledgerRun) passTime(c *ledgerCustomer) {
-	_, s := c.terms(&r.prices, r.now, "")
-	_, end := s.bounds(r.now)
-	switch left := end.Sub(r.now); {
-	case r.random.IntN(150) == 0 && left < 40*24*time.Hour:
-		r.now = end.Add(-time.Second)
-	case left > 8*time.Hour || r.random.IntN(2) == 0:
-		r.now = r.now.Add(time.Duration(r.random.IntN(5*3600)) * time.Second)
-	case left > time.Second:
-		r.now = end.Add(-time.Second)
-	default:
-		r.now = end
-		r.seen["the first second of a period"]++
-	}
-	setTime(r.server, r.now)
-}
-
-// noteChanges counts the customers' changes of subscription.
-func (r *ledgerRun) noteChanges(byCommand bool) {
-	for i := range r.customers {
-		c := &r.customers[i]
-		if _, s := c.terms(&r.prices, r.now, ""); s != c.last {
-			if c.commanded = (time.Time{}); byCommand && c.last.limit != "" && c.spent(c.last, r.now) > 0 {
-				c.commanded = r.now
-			}
-			c.last = s
-			c.changes++
+// start starts a server on the time of the ledger.
+func (r *ledgerRun) start(configure func(*Config)) *Server {
+	s := startFrozenServer(r.t, r.now, func(c *Config) {
+		configure(c)
+		c.Shards, c.LogLevel = 1+r.random.IntN(3), "nothing"
+	})
+	s.policies.Now = func() int64 { return r.now.UnixNano() }
+	for _, file := range []string{"other limit 1/1s\n", r.prices.file()} { // as if it had first read the file at that time
+		replaceFile(r.t, s.config().PolicyFile, file)
+		if err := s.policies.Reload(); err != nil {
+			r.t.Fatal(err)
 		}
 	}
+	return s
 }
 
-func (r *ledgerRun) anyPeriod() string {
-	return pickOf(r.random, append(ledgerPeriods, "month", "month", "month")...)
+func (r *ledgerRun) use(s *Server) { r.server, r.client = s, dial(r.t, s) }
+
+// passTime goes on by some hours, or to a second on either side of the end of a customer's period. It stops at the end of a trial.
+func (r *ledgerRun) passTime(c *ledgerCustomer) {
+	next := r.now.Add(time.Duration(r.random.IntN(pickOf(r.random, 2, 600, 9*3600))) * time.Second)
+	switch left := c.end.Sub(r.now); {
+	case left <= time.Second && r.random.IntN(2) == 0:
+		next = c.end
+		r.seen["the first second of a period"]++
+	case left < 8*time.Hour && r.random.IntN(2) == 0, left < 40*24*time.Hour && r.random.IntN(100) == 0:
+		next = c.end.Add(-time.Second)
+	}
+	var ended []*ledgerCustomer
+	for _, c := range r.customers {
+		if r.now.Before(c.trialEnd) && !next.Before(c.trialEnd) {
+			next, ended = c.trialEnd, append(ended, c)
+			r.seen["end of a trial"]++
+		}
+	}
+	r.now = next
+	setTime(r.server, r.now)
+	for _, c := range r.customers {
+		c.advance(r.now)
+	}
+	r.catchUp(ended...)
 }
 
+// follow tells the ledger that a customer's terms may have changed.
+func (r *ledgerRun) follow(c *ledgerCustomer) {
+	quota, rate := c.terms(&r.prices, r.now)
+	if c.changeRate(rate, r.now); c.changeQuota(quota, r.now) {
+		r.seen["fresh month"]++
+	}
+}
+
+// catchUp is follow for a change that the server applies at a customer's next call. CL.USAGE must show it before that.
+func (r *ledgerRun) catchUp(customers ...*ledgerCustomer) {
+	for _, c := range customers {
+		quota, _ := c.terms(&r.prices, r.now)
+		c.quota.count = quota.count // the server knows the old count no more, and measures a top-up's use by the new one
+		r.follow(c)
+	}
+	if len(customers) > 0 {
+		r.auditLists()
+	}
+	for _, c := range customers {
+		r.want("[*", "CL.CHECK", c.id, "tokens", 0, "calls", 0)
+	}
+}
+
+// anyQuota returns a rule of at most a month. A top-up that follows to a longer period is left to the scenarios of package policycmd.
+func (r *ledgerRun) anyQuota() ledgerQuota {
+	q := ledgerQuota{count: 50 + r.random.Int64N(1000), period: pickOf(r.random, shortPeriod, "day", "week", "month", "month", "month", "month")}
+	if q.period != shortPeriod {
+		q.zone = pickOf(r.random, ledgerZones...)
+	}
+	return q
+}
+
+func (r *ledgerRun) anyRate() ledgerRate {
+	return ledgerRate{pickOf(r.random, time.Minute, time.Hour, 5*time.Hour), pickOf[int64](r.random, 5, 20, 100)}
+}
+
+// editFile changes a line, which a reload, a restart or a failover brings into force.
 func (r *ledgerRun) editFile() {
 	plan := pickOf(r.random, "", "pro")
-	rule := r.prices.rules[plan]
-	switch r.seen["edit"]++; r.random.IntN(12) {
-	case 0:
-		r.prices.limit = pickOf(r.random, "quota", "renamed")
-	case 1:
-		rule.zone = pickOf(r.random, ledgerZones...)
-	case 2, 3:
-		rule.period = r.anyPeriod()
-	default:
-		rule.count = 50 + r.random.Int64N(1000)
+	if r.random.IntN(2) == 0 {
+		r.prices.quotas[plan] = r.anyQuota()
 	}
-	r.prices.rules[plan] = rule
-	replaceFile(r.t, r.server.config().PolicyFile, r.prices.file())
-	r.want("OK", "CL.POLICY", "LOAD")
+	old, rate := r.prices.rates[plan], r.anyRate()
+	how := pickOf(r.random, "reload", "reload", "reload", "restart", "failover")
+	if isCut := old.every == rate.every && rate.burst < old.burst; how == "reload" || !isCut { // only a reload knows the old burst
+		r.prices.rates[plan] = rate
+	}
+	r.seen[how]++
+	r.history = append(r.history, "LOAD by a "+how+":\n"+r.prices.file())
+	former := r.server
+	switch how {
+	case "reload":
+		replaceFile(r.t, former.config().PolicyFile, r.prices.file())
+		r.want("OK", "CL.POLICY", "LOAD")
+	case "restart":
+		stopServer(r.t, former)
+		replaceFile(r.t, former.config().PolicyFile, r.prices.file())
+		r.use(r.start(func(c *Config) { *c = *former.config() }))
+	default:
+		replica := r.start(policyFileWith(r.t, r.prices.file(), withLog("no", nil)))
+		r.client.expect("CONFIG SET repl-diskless-sync-delay 0", "OK")
+		follows(r.t, replica, testenv.Address(former.config().Port))
+		c := dial(r.t, replica)
+		caughtUp(r.t, r.client, c)
+		c.expect("REPLICAOF NO ONE", "OK")
+		stopServer(r.t, former)
+		r.use(replica)
+	}
+	r.catchUp(r.customers...)
 }
 
-var ledgerPlans = []string{"off", "pro", "pro", "pro", "max", "daily", "yearly", "short", "soft"}
+// moveZoneData stores a customer's count as a node would have whose time zone data ends the period an hour later.
+func (r *ledgerRun) moveZoneData(c *ledgerCustomer) {
+	if c.used == 0 || !strings.Contains(c.quota.zone, "/") || c.quota.zone == "Etc/UTC" {
+		return
+	}
+	key := r.want("[*]", "KEYS", "cl:{"+c.id+"}:tokens:quota:*").Elements[0].Text
+	tat := c.end.Add(time.Hour).UnixNano() + c.used
+	r.want("OK", "SET", key, tat, "PXAT", tat/1e6+1)
+	r.seen["other zone data"]++
+}
 
 // changeTerms makes one thing happen to a customer's subscription.
 func (r *ledgerRun) changeTerms(c *ledgerCustomer) {
-	switch roll := r.random.IntN(100); {
-	case roll < 27:
-		c.plan = pickOf(r.random, ledgerPlans...)
+	unassign := func(words ...any) { r.want("*", append([]any{"CL.UNASSIGN", c.id}, words...)...) }
+	switch plan, roll := pickOf(r.random, "pro", "pro", "daily", "short"), r.random.IntN(100); {
+	case roll < 20:
+		c.plan = plan
 		r.webhook("plan", c.id, "PLAN", c.plan)
-	case roll < 35:
-		c.trial, c.trialEnd = pickOf(r.random, ledgerPlans...), r.now.Add(time.Duration(r.random.IntN(20*86400))*time.Second)
-		r.webhook("trial", c.id, "PLAN", c.trial, "EXAT", c.trialEnd.Unix())
-	case roll < 45:
-		c.plan, c.trialEnd = "", time.Time{}
-		r.want("*", "CL.UNASSIGN", c.id, "PLAN")
-	case roll < 49:
-		c.plan = ""
-		r.want("*", "CL.UNASSIGN", c.id, "PLAN", "LASTING")
-	case roll < 72:
-		c.day, c.zone = pickOf(r.random, 1, 1, 15, 15, 28, 29, 30, 31), pickOf(r.random, "", "", pickOf(r.random, ledgerZones...))
-		r.webhook("billing day", c.id, "CYCLE", strings.TrimSuffix(fmt.Sprint(c.day, "@", c.zone), "@"))
-	case roll < 79:
-		c.day, c.zone = 0, ""
-		r.want("*", "CL.UNASSIGN", c.id, "CYCLE")
-	case roll < 83:
-		contract := ledgerRule{count: pickOf[int64](r.random, 0, 700, ledgerUnlimited), period: r.anyPeriod(), zone: pickOf(r.random, ledgerZones...)}
-		c.contracts[r.prices.limit] = contract
-		r.webhook("contract", c.id, "LIMIT", "tokens", r.prices.limit, contract)
-	case roll < 96:
-		for _, limit := range []string{"quota", "renamed"} {
-			delete(c.contracts, limit)
-			r.want("*", "CL.UNASSIGN", c.id, "LIMIT", "tokens", limit)
+	case roll < 28: // an override keeps the bucket's rule, since the end of a trial does not cut a bucket to a lower burst
+		if c.trial, c.trialEnd = plan, r.now.Add(time.Duration(1+r.random.IntN(3*86400))*time.Second); c.ownRate == nil {
+			c.ownRate = new(c.rate)
+			r.webhook("override", c.id, "LIMIT", "calls", "rate", *c.ownRate)
 		}
-	case roll < 98:
-		c.entries = nil
-		r.want("*", "CL.RESET", c.id, "tokens")
+		r.webhook("trial", c.id, "PLAN", c.trial, "EXAT", c.trialEnd.Unix())
+	case roll < 40:
+		c.plan, c.trialEnd = "", time.Time{}
+		unassign("PLAN")
+	case roll < 66:
+		c.day, c.zone = pickOf(r.random, 1, 15, 29, 31, r.now.Day(), r.now.Day()), pickOf(r.random, "", "", pickOf(r.random, ledgerZones...))
+		c.second = pickOf(r.random, 0, 0, 4*3600+r.random.IntN(20*3600)) // no zone skips or repeats these hours
+		cycle := fmt.Sprint(c.day, "T", time.Unix(int64(c.second), 0).UTC().Format(time.TimeOnly), "@", c.zone)
+		r.webhook("billing day", c.id, "CYCLE", strings.TrimSuffix(cycle, "@"))
+	case roll < 74:
+		c.day, c.second, c.zone = 0, 0, ""
+		unassign("CYCLE")
+	case roll < 78:
+		c.ownQuota = new(r.anyQuota())
+		r.webhook("override", c.id, "LIMIT", "tokens", "quota", *c.ownQuota)
+	case roll < 83:
+		c.ownRate = new(r.anyRate())
+		r.webhook("override", c.id, "LIMIT", "calls", "rate", *c.ownRate)
+	case roll < 89:
+		c.ownQuota = nil
+		unassign("LIMIT", "tokens", "quota")
+	case roll < 95 && !r.now.Before(c.trialEnd):
+		c.ownRate = nil
+		unassign("LIMIT", "calls", "rate")
 	default:
-		*c = newLedgerCustomer(c.id)
-		r.want("*", "CL.RESET", c.id)
-		r.want("*", "CL.UNASSIGN", c.id, "ALL")
-		r.want("[]", "KEYS", "*{"+c.id+"}*")
-		r.seen["erased"]++
+		c.restart(r.random.Int64N(c.quota.count + 50))
+		for range 2 {
+			r.want("OK", "CL.RESET", c.id, "tokens", "quota", c.used)
+		}
+		r.seen["usage set"]++
 	}
+	r.follow(c)
 }
 
-func inCall(plan string) string { return strings.TrimSuffix("tokens:"+plan, ":") }
+// sellTopUp sells one for the month, or else delivers the last one's webhook again, which grants nothing.
+func (r *ledgerRun) sellTopUp(c *ledgerCustomer) {
+	t, kind := &c.topUp, "top-up again"
+	if c.quota.period != "month" {
+		return
+	}
+	if !r.now.Before(t.told) {
+		*t = ledgerTopUp{sum: 100 + r.random.Int64N(500), told: c.end.Add(pickOf(r.random, 0, 14*time.Hour)), end: c.end, length: c.quota.length()}
+		kind = "top-up"
+	}
+	r.webhook(kind, c.id, "EXTRA", "tokens", "quota", t.sum, "EXAT", t.told.Unix())
+}
 
 // spend asks for tokens, often for exactly what is left or one more.
 func (r *ledgerRun) spend(c *ledgerCustomer) {
-	called := pickOf(r.random, "", "", "", pickOf(r.random, ledgerPlans...))
-	if t := c.topUps[r.prices.limit]; t.runs(r.now) && t.offered == offeredUnknown {
-		called = ""
-	}
-	rule, s := c.terms(&r.prices, r.now, called)
-	sold, spent := c.sold(&r.prices, r.now, called), c.spent(s, r.now)
-	tokens := pickOf(r.random, 1+r.random.Int64N(60), 1+r.random.Int64N(200), max(0, sold-spent-40), max(0, sold-spent), max(0, sold-spent)+1)
-	_, end := s.bounds(r.now)
-	check := func(format string, args ...any) {
-		r.want(fmt.Sprintf(format, args...), "CL.CHECK", c.id, inCall(called), tokens)
-	}
-	switch {
-	case sold == ledgerUnlimited:
-		check("[0 -1 -1 *")
-	case rule.shadow:
-		if check(`[0 -1 -1 [[* %d %d *`, sold, max(0, sold-spent-tokens)); spent+tokens > sold {
-			r.seen["beyond a soft quota"]++
+	left, leftInBucket := max(0, c.quota.count+c.extra(r.now)-c.used), max(0, c.rate.burst-c.inBucket(r.now))
+	if r.random.IntN(2) == 0 {
+		tokens := max(1, pickOf(r.random, r.random.Int64N(200), left-40, left, left+1))
+		if r.want(fmt.Sprintf("[%d *", count(tokens > left)), "CL.CHECK", c.id, "tokens", tokens); tokens <= left {
+			c.used += tokens
 		}
-	case max(tokens, 1) > sold:
-		check("[1 0 -1 *")
-		r.seen["more than was sold"]++
 		return
-	case spent+max(tokens, 1) > sold:
-		check("[1 0 %d *", end.Sub(r.now).Milliseconds())
-		r.seen["used up"]++
-		return
-	default:
-		check(`[0 0 -1 [[* 0 0 %d %d -1 *`, sold, sold-spent-tokens)
 	}
-	c.entries = append(c.entries, ledgerEntry{s, r.now, tokens, called, c.changes})
+	tokens := max(1, pickOf(r.random, 1, leftInBucket/2, leftInBucket, leftInBucket+1))
+	isRefused, name := tokens > min(left, leftInBucket), fmt.Sprint("ticket", len(r.history))
+	const ttl = 10 * 24 * time.Hour
+	r.want(fmt.Sprintf("[%d *", count(isRefused)), "CL.RESERVE", name, ttl.Milliseconds(), c.id, "tokens", tokens, c.id, "calls", tokens)
+	if !isRefused {
+		c.used += tokens
+		c.takeFromBucket(r.now, tokens)
+		c.tickets = append(c.tickets, &ledgerTicket{name, tokens, true, tokens, c.fullAt, r.now.Add(ttl)})
+	}
 }
 
-// correct settles one of the customer's last calls with AGO, where the manual says what that does.
-func (r *ledgerRun) correct(c *ledgerCustomer) {
-	if len(c.entries) == 0 {
+// settle settles the customer's oldest ticket for no more than its estimate.
+func (r *ledgerRun) settle(c *ledgerCustomer) {
+	c.tickets = slices.DeleteFunc(c.tickets, func(t *ledgerTicket) bool { return !r.now.Before(t.closes) })
+	if len(c.tickets) == 0 {
 		return
 	}
-	call := c.entries[len(c.entries)-1-r.random.IntN(min(len(c.entries), 6))]
-	correction := call
-	correction.tokens = pickOf(r.random, -max(0, call.tokens), -max(0, call.tokens)/2, 40)
-	_, correction.subscription = c.terms(&r.prices, r.now, call.called)
-	switch {
-	case call.changes == c.changes && call.subscription == correction.subscription:
-	case call.changes != c.changes-1 || call.called != "" || !call.at.Before(c.commanded) || call.subscription == correction.subscription:
-		return
-	case correction.tokens < 0:
-		r.seen["refund for a call that another count has"]++
-		r.want("[*", "CL.CHARGE", c.id, "tokens", correction.tokens, "AGO", r.now.Sub(call.at).Milliseconds())
-		return
-	default:
-		correction.changes = -2 // it is in the new count with the old time, so it cannot be corrected again
+	t := c.tickets[0]
+	cost := pickOf(r.random, 0, t.estimate/2, t.estimate)
+	if c.tickets = c.tickets[1:]; t.isInCount {
+		c.used = max(0, c.used-(t.estimate-cost))
+		r.seen["refund"]++
 	}
-	c.entries = append(c.entries, correction)
-	if start, _ := correction.bounds(r.now); call.at.Before(start) {
-		r.seen["correction of an earlier period"]++
-	}
-	r.want("[*", "CL.CHARGE", c.id, inCall(call.called), correction.tokens, "AGO", r.now.Sub(call.at).Milliseconds())
+	c.takeFromBucket(r.now, -min(max(0, t.inBucket-cost), divideUp(int64(t.regainedAt.Sub(r.now)), int64(c.rate.every))))
+	r.want("[*", "CL.SETTLE", t.name, 1000, 0, c.id, "tokens", cost, c.id, "calls", cost)
 }
 
 // audit compares a customer's account.
 func (r *ledgerRun) audit(c *ledgerCustomer) {
-	_, s := c.terms(&r.prices, r.now, "")
-	usage := r.want(fmt.Sprintf(`* "used" %d *`, c.spent(s, r.now)), "CL.USAGE", c.id)
-	r.auditTopUp(c, usage)
-	if want := fmt.Sprintf(`* "limit" %d "used" *`, c.sold(&r.prices, r.now, "")); !fits(want, usage.String()) {
-		r.fail(c.id, " got %s\nwant %s", usage, want)
-	}
+	r.t.Helper()
+	reset := c.end.Sub(r.now).Milliseconds() * min(1, c.used)
+	r.want(fmt.Sprintf(`* "limit" %d "used" %d "remaining" * "reset_after_ms" %d "extra" %d *"limit" %d "used" %d *`,
+		c.quota.count+c.extra(r.now), c.used, reset, c.extra(r.now), c.rate.burst, c.inBucket(r.now)), "CL.USAGE", c.id)
 }
 
-// auditLists compares the lists that support sees.
+// auditLists compares all accounts, and the list that support sees.
 func (r *ledgerRun) auditLists() {
-	var onPro, nearQuota []string
-	for i := range r.customers {
-		c := &r.customers[i]
-		if r.audit(c); c.planAt(r.now) == "pro" {
-			onPro = append(onPro, c.id)
-		}
-		_, s := c.terms(&r.prices, r.now, "")
-		if sold, spent := c.sold(&r.prices, r.now, ""), c.spent(s, r.now); sold != ledgerUnlimited && spent > 0 && spent*100 >= sold*80 {
+	r.t.Helper()
+	var nearQuota []string
+	for _, c := range r.customers {
+		if r.audit(c); c.used*100 >= (c.quota.count+c.extra(r.now))*80 {
 			nearQuota = append(nearQuota, c.id)
 		}
 	}
-	for filter, want := range map[string][]string{"PLAN pro": onPro, "USED 80": nearQuota} {
-		if got := scanAllIdentities(r.client, filter); !slices.Equal(got, want) {
-			r.fail("customer", "CL.SCAN %s gives %v, want %v", filter, got, want)
-		}
+	if got := scanAllIdentities(r.client, "USED 80"); !slices.Equal(got, nearQuota) {
+		r.fail("customer", "CL.SCAN gives %v, want %v", got, nearQuota)
 	}
 }
 
 // step lets some time pass, and one thing happen.
 func (r *ledgerRun) step() {
-	c := &r.customers[r.random.IntN(len(r.customers))]
+	c := pickOf(r.random, r.customers...)
 	r.passTime(c)
-	r.noteChanges(false)
-	r.audit(c)
 	switch roll := r.random.IntN(100); {
-	case roll < 2:
+	case roll < 3:
 		r.editFile()
-		r.noteChanges(false)
-	case roll < 20:
+	case roll < 30:
 		r.changeTerms(c)
-		r.noteChanges(true)
-		r.auditMove(c)
-	case roll < 28:
-		for range 1 + r.random.IntN(2) {
-			r.sellTopUp(c)
-			r.audit(c)
-		}
-	case roll < 36:
-		r.repeatWebhook(c)
-	case roll < 48:
-		r.correct(c)
-	case roll < 51:
-		r.wander(c)
+	case roll < 35:
+		r.sellTopUp(c)
+	case roll < 38:
+		r.moveZoneData(c)
+	case roll < 50:
+		r.settle(c)
 	default:
 		r.spend(c)
 	}
@@ -454,30 +327,31 @@ func (r *ledgerRun) step() {
 	}
 }
 
-// TestPoliciesAgainstLedger follows customers through years. Each gets what was sold, in each period.
+// TestPoliciesAgainstLedger follows customers through a year of changes. Each gets what was sold, and no more.
 func TestPoliciesAgainstLedger(t *testing.T) {
-	testenv.SkipUnlessAll(t)
 	parallel(t)
 	seen := map[string]int{}
-	for seed := range uint64(testenv.Size(2, 40)) {
-		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			r := ledgerRun{t: t, random: rand.New(rand.NewPCG(50, seed)), now: manualTime.AddDate(1, 6, 0), seen: seen} // 2028 is a leap year
-			r.prices = priceList{"quota", map[string]ledgerRule{
-				"": {100, "month", "UTC", false}, "off": {0, "month", "UTC", false}, "pro": {1000, "month", "UTC", false},
-				"max": {ledgerUnlimited, "month", "Etc/UTC", false}, "soft": {300, "month", "UTC", true},
-				"daily": {100, "day", "UTC", false}, "yearly": {2000, "year", "UTC", false}, "short": {50, shortPeriod, "", false},
-			}}
-			r.server = startFrozenServer(t, r.now, policyFileWith(t, r.prices.file(), func(c *Config) { c.Shards, c.LogLevel = 2, "nothing" }))
-			r.client = dial(t, r.server)
-			for i := range 4 {
-				r.customers = append(r.customers, newLedgerCustomer(fmt.Sprint("customer", i)))
+	for seed := range uint64(testenv.Sizes(1, 3, 40)) {
+		t.Run("seed "+strconv.FormatUint(seed, 10), func(t *testing.T) {
+			r := ledgerRun{t: t, random: rand.New(rand.NewPCG(50, seed)), now: manualTime.AddDate(1, 9, 0), seen: seen} // 2028 is a leap year
+			r.prices.quotas = map[string]ledgerQuota{
+				"": {count: 100, period: "month", zone: "UTC"}, "pro": {count: 1000, period: "month", zone: "UTC"},
+				"daily": {count: 100, period: "day", zone: "UTC"}, "short": {count: 50, period: shortPeriod},
 			}
-			for range 2700 { // over a year
+			r.prices.rates = map[string]ledgerRate{"": {time.Hour, 5}, "pro": {time.Minute, 100}, "daily": {time.Hour, 20}, "short": {time.Hour, 5}}
+			r.use(r.start(policyFileWith(t, r.prices.file(), withLog("no", nil))))
+			for i := range 4 {
+				c := &ledgerCustomer{id: fmt.Sprint("customer", i)}
+				c.quota, c.rate = c.terms(&r.prices, r.now)
+				c.advance(r.now)
+				r.customers = append(r.customers, c)
+			}
+			for range 2000 {
 				r.step()
 			}
 		})
 	}
-	if len(seen) < 23 {
+	if len(seen) < 15 {
 		t.Errorf("some events never occur: %v", seen)
 	}
 }

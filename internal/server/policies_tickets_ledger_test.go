@@ -30,16 +30,16 @@ func (l bookLimit) rule() string {
 	return fmt.Sprint(l.count, "/", l.period.Seconds(), "s ", l.kind)
 }
 
-// bookPolicies has the limits by policy and plan.
+// bookPolicies has the limits by policy and plan. TestPoliciesAgainstLedger has plans that change a rate or a period.
 var bookPolicies = map[string]map[string][]bookLimit{
 	"calls": {
 		"":    {{"rate", "bucket", 12, time.Minute, false}, {"last", "log", 10, 40 * time.Second, false}},
-		"pro": {{"rate", "bucket", 30, time.Minute, false}, {"last", "log", 25, 40 * time.Second, false}},
+		"pro": {{"rate", "bucket", 12, time.Minute, false}, {"last", "log", 25, 40 * time.Second, false}},
 	},
 	"tokens": {
 		"": {{"month", "month", 9000, 0, false}, {"recent", "sliding", 1500, time.Minute, false}, {"soft", "window", 700, time.Minute, true}},
 		"pro": {
-			{"month", "month", 20_000, 0, false}, {"recent", "window", 2000, 30 * time.Second, false}, {"soft", "window", 900, time.Minute, true},
+			{"month", "month", 20_000, 0, false}, {"recent", "sliding", 2000, time.Minute, false}, {"soft", "window", 900, time.Minute, true},
 		},
 	},
 	"streams": {
@@ -71,7 +71,7 @@ type bookTriple struct {
 	estimate, cost int64
 }
 
-// An account is one caller's use of one limit. Only a bucket starts anew with another count.
+// An account is one caller's use of one limit.
 type account struct {
 	caller, policy string
 	bookLimit

@@ -106,9 +106,8 @@ func (m *mover) read(c *change, key []byte) (s source, ok bool) {
 	if limit == nil || limit.Window != c.to.Rule.Window {
 		return s, false
 	}
-	isOfLine := m.IsOfLine(c.policy, m.as, suffix)
 	hasSamePeriods := limit.Calendar != nil && calendar.Same(limit.Calendar, c.to.Rule.Calendar) // so no move can lose anything
-	mayStillCount := isOfLine && !hasSamePeriods && m.mayBeNamed(c)
+	mayStillCount := !hasSamePeriods && m.mayBeNamed(c) && m.IsOfLine(c.policy, m.as, suffix)
 	if mayStillCount && c.from == nil {
 		return s, false
 	}
@@ -123,10 +122,7 @@ func (m *mover) read(c *change, key []byte) (s source, ok bool) {
 	if err != nil {
 		return s, false
 	}
-	changedAt := m.as.LastEnd(c.to, m.Now)
-	if !isOfLine { // so it may be of an earlier file
-		changedAt = max(changedAt, last.Since)
-	}
+	changedAt := max(last.Since, m.as.LastEnd(c.to, m.Now))
 	isPastChange := !wasInForce && 0 < changedAt && changedAt < m.Now
 	if isPastChange && limitstate.MayDateFrom(&s.limit, changedAt, m.Now, m.Now+int64(standing.FullNanos)) {
 		if s.count.At = changedAt; !limit.Window {

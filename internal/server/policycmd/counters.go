@@ -78,7 +78,7 @@ func (s *Service) replace(set *policy.Set) {
 	s.counting.Lock() // so that no reader sees a count fall
 	defer s.counting.Unlock()
 	old := s.current.Load()
-	set.Succeed(old.Set, s.now())
+	set.Succeed(old.Set, s.Now())
 	for i, name := range old.Names {
 		if index, stays := indexes[name]; stays {
 			for r, sum := range old.sums(i) {

@@ -26,10 +26,11 @@ type Service struct {
 	PlanInCall atomic.Bool
 	// Changed, unless nil, is called when a reload has brought other policies.
 	Changed func()
+	// Now returns the time of the shards' next calls, in Unix ns.
+	Now func() int64
 
 	shards  *shard.Set
 	log     *logging.Logger
-	now     func() int64
 	path    string // "": the server has no policy file
 	current atomic.Pointer[loaded]
 	workers []worker // by shard
@@ -73,9 +74,8 @@ type worker struct {
 const cacheLineBytes = 64
 
 // New reads the policy file, unless path is empty. With a file, the shards must be ForPolicies.
-// now returns the time of the shards' next calls, in Unix ns.
 func New(path string, shards *shard.Set, log *logging.Logger, now func() int64) (*Service, error) {
-	s := &Service{shards: shards, log: log, now: now, path: path, workers: make([]worker, shards.Count())}
+	s := &Service{shards: shards, log: log, Now: now, path: path, workers: make([]worker, shards.Count())}
 	for i := range s.workers {
 		s.workers[i].shard = shards.At(i)
 		s.workers[i].resolver.UsedCalendar = &s.CalendarInCall
