@@ -2,8 +2,10 @@ package process_test
 
 import (
 	"encoding/binary"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -45,6 +47,31 @@ func TestUsageSurvivesNewZoneData(t *testing.T) {
 			if left := limit.([]any)[7]; left != want {
 				t.Errorf("start %d: CL.CHECK answers %v, want %d left", i, limit, want)
 			}
+		}
+		_ = client.Close()
+		server.Stop(os.Interrupt)
+	}
+}
+
+func TestTopUpEndsWithItsMovedPeriod(t *testing.T) {
+	dir := t.TempDir()
+	policies := filepath.Join(dir, "policies.conf")
+	harness.WriteText(t, policies, "api day 1000/day@Moving\n")
+	now := time.Now().UTC()
+	atNoon := time.Duration(12-now.Hour()) * time.Hour
+	for i, move := range []time.Duration{0, -time.Hour, time.Hour} {
+		server := harness.StartWithEnv(t, zoneData(t, atNoon+move), "--dir", dir, "--policy-file", policies)
+		client := redis.NewClient(&redis.Options{Addr: server.Address})
+		do := func(args ...any) string { return fmt.Sprint(client.Do(t.Context(), args...).Result()) }
+		if i == 0 {
+			do("CL.ASSIGN", "a", "EXTRA", "api", "day", 500)
+		}
+		if got, want := do("CL.CHECK", "a", "api", 400), fmt.Sprint(" 1500 ", 1100-400*i, " "); !strings.Contains(got, want) {
+			t.Errorf("start %d: CL.CHECK answers %s, want%s", i, got, want)
+		}
+		end := now.Truncate(time.Hour).Add(12*time.Hour - move).Unix()
+		if got, want := do("CL.USAGE", "a"), fmt.Sprint("ends_at:", end); !strings.Contains(got, want) {
+			t.Errorf("start %d: CL.USAGE answers %s, want %s", i, got, want)
 		}
 		_ = client.Close()
 		server.Stop(os.Interrupt)

@@ -106,3 +106,14 @@ func BenchmarkAdd(b *testing.B) {
 		})
 	}
 }
+
+func TestKeysWithOneHashHaveTheirOwnScores(t *testing.T) {
+	for _, stem := range []string{"a:", strings.Repeat("a", usualKeyBytes) + ":"} {
+		var s Sketch
+		s.Add(start, 0, 7, []byte(stem+"100/1m"), 5)
+		s.Add(start, 0, 7, []byte(stem+"200/1m"), 2)
+		if got := top(&s, start); len(got) != 2 || got[0].Key != stem+"100/1m" || math.Round(got[0].Score) != 5 {
+			t.Errorf("two keys with the scores 5 and 2 are ranked as %v", got)
+		}
+	}
+}
