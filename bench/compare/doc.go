@@ -9,6 +9,7 @@
 //	go run ./bench/compare steady        # latency of each kind of call at one rate
 //	go run ./bench/compare sustained     # ten minutes with the defaults: one server, three nodes, a busy disk
 //	go run ./bench/compare policies      # CPU time of CL.CHECK and its kin; memory of plans and tickets
+//	go run ./bench/compare changes       # CPU time of CL.CHECK with many plans, and after an edit of the file
 //	go run ./bench/compare algorithms    # CPU time and memory of each algorithm
 //	go run ./bench/compare growth        # each command beside 10 and 100 times the tickets, callers or places
 //	go run ./bench/compare flood         # new names at maxmemory: CPU time, and another caller's longest wait
@@ -137,12 +138,13 @@
 //	master       three durable nodes on one disk; the replicas share the clients' cores
 //	relay        the same, through a replica's standalone-port
 //
-// # Modes policies and algorithms
+// # Modes policies, changes and algorithms
 //
 // A turn makes the same call once on each key, in random order and in pipelines of 16. Memory is the growth
 // of a new server's resident memory, and is measured once. In mode policies, the callers are spread over ten
 // policies with a bucket and a calendar month, a tenth of the callers have a plan, and the counters exist
-// beforehand. In mode algorithms, each key gets five calls that are admitted, the first of which creates it.
+// beforehand. In mode changes, half of the callers have a plan, and an edit gives every line another rate.
+// In mode algorithms, each key gets five calls that are admitted, the first of which creates it.
 //
 // # Mode growth
 //

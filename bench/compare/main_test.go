@@ -118,6 +118,7 @@ func TestModesMiniature(t *testing.T) {
 		{"sustained -seconds 0.05 -rate 2000 -rows floor,busy-redis,copy,tmpfs,rewrite,relay", 2 + 6 + 2 + 1},
 		{"crash", 2 + 2 + 2 + 1},
 		{"policies", 2 + 5 + 2 + 6 + 2 + 5},
+		{"changes", len(changeRows) * (2 + 1)},
 		{"algorithms -memory-calls 1000", 2 * (2 + 7)},
 		{"growth -seconds 0.001", 5*4 + 6*7 + (7+8+3+1)*5 + 2 + 4},
 		{"flood", len(floodCases) * (2 + 1)},
