@@ -7,7 +7,7 @@
 // limited, and is any bytes. An assignment gives an identity a plan, an override of one limit, a block
 // or an exemption, for good or until a time. It can also give a cycle, which is the day on which the
 // identity's months begin, or an extra, which adds to one limit's count until a time. A ban is a block
-// in one policy that a refusal has caused. An Account works out what a change does to extras and refunds, and
+// in one policy that a refusal has caused. An Account works out what a change does to usage and extras, and
 // keeps notes of its own among the assignments.
 //
 // # Stored keys
@@ -21,10 +21,9 @@
 //	cl:{acme}:login:ban              a ban: a TAT, which is its end
 //	cl:{acme}:api::r/time            a ticket's record, whose time is that of the last CL.RESET
 //
-// No name has the plan, and only a bucket's has the count, so usage survives a change of either. A
-// month on a cycle has the key that month:15 has, or w/month:15T18:30:07 if the cycle has a time.
-// A zone has the name that the rule gives it, and the
-// server looks for usage under the zone's other names.
+// No name has the plan, and only a bucket's has the count. A month on a cycle has the key that month:15
+// has, or w/month:15T18:30:07 if the cycle has a time. A zone has the name that the rule gives it. When a
+// limit's key changes, package policycmd moves the usage: see docs/dev/decisions/0037-usage-by-name.md.
 //
 // An identity that is empty, long or has a closing brace cannot be a hash tag. Its keys get a tag that
 // has the identity's slot, followed by the identity in hex, cl:{tag}[hex], or by a hash of a long one,
@@ -38,10 +37,15 @@
 // The manual calls an extra a top-up, and docs/reference/policies.md has the usual cases. These are the
 // others.
 //
-// When a top-up moves, the server counts as spent whatever the caller has used above the count of the
-// assigned rule. It goes by the assigned rule even if the calls have named another plan. The usage
-// includes the estimates of open reservations, and a smaller settlement later does not give that part
-// of the top-up back.
+// A top-up parts from its count if it is suspended, or if the count starts at 0 in a fresh month. The server
+// then counts as spent whatever the caller has used above the count of the assigned rule, even if the calls
+// have named another plan. The usage includes the estimates of open reservations, and a smaller settlement
+// later does not give that part of the top-up back.
+//
+// Say that 200,000 of a top-up of 500,000 are spent in that way. A new sum of 600,000 raises the limit by
+// 400,000. One of 50,000 cannot be the total, so it is a new top-up that replaces the old one. But with the
+// same EXAT it is an older total that has come late, and grants nothing. A suspended top-up counts as fully
+// spent here.
 //
 // A top-up that was granted on a window outside the calendar never moves. It applies to any such
 // window, whatever its length, and is suspended while the limit follows the calendar.

@@ -46,7 +46,7 @@ var manualWord = regexp.MustCompile(`"[^"]*"|\S+`)
 func TestManualExamples(t *testing.T) {
 	for _, page := range []string{
 		"reference/commands-throttle.md", "reference/commands-policies.md", "reference/policies.md", "reference/redis.md",
-		"how-to/plans.md", "how-to/logins.md", "how-it-works.md",
+		"how-to/plans.md", "how-to/changing-limits.md", "how-to/logins.md", "how-it-works.md",
 	} {
 		sections := manualSections(t, page)
 		for heading, text := range sections {

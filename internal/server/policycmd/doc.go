@@ -10,6 +10,12 @@
 // needs no shard. Announce preloads the identity's assignments. Preload chooses the limits by them, and
 // preloads their counters. The decision chooses again only if the assignments have changed meanwhile.
 //
+// # Changes of a rule
+//
+// A limit's usage moves to the counter of its new rule (carry.go). CL.ASSIGN and CL.UNASSIGN move it at once.
+// After an edit of the file or the end of a temporary assignment, the caller's next call moves it, as of the time
+// of that change (catchup.go). Until then CL.USAGE and CL.SCAN show it as if it had moved.
+//
 // # Tickets
 //
 // A ticket is in one of three states, and each command has one effect in each:
