@@ -33,7 +33,7 @@ var modes = []mode{
 	{"steady", (*bench).steady, defineSteady, 5, 2_000_000, 4, 8 * time.Second},
 	{"sustained", (*bench).sustained, defineSustained, 1, 2_000_000, 4, 10 * time.Minute},
 	{"policies", (*bench).policies, defineBaseline, 7, 2_000_000, 50, 0},
-	{"changes", (*bench).changes, defineBaseline, 21, 500_000, 50, 0},
+	{"changes", (*bench).changes, defineBaseline, 41, 200_000, 50, 0},
 	{"algorithms", (*bench).algorithms, defineAlgorithms, 5, 64_000, 50, 0},
 	{"growth", (*bench).costsAsItGrows, defineGrowth, 5, 1_000_000, 1, 100 * time.Millisecond},
 	{"flood", (*bench).flood, defineFlood, 11, 1_000_000, 1, 0},

@@ -44,9 +44,18 @@ func Stem(key []byte) []byte {
 	if len(key) <= len(Start) || string(key[:len(Start)]) != Start || len(key) > maxCounterBytes {
 		return key
 	}
-	prefix := Prefix(key)
-	if _, _, shape, ok := Split(key[len(prefix):]); ok && prefix != nil {
-		return key[:len(key)-len(shape)]
+	if key[len(key)-1] == '}' { // the key of assignments, which every call hashes
+		return key
+	}
+	// Tables hash the keys that they move, so this takes one pass where Split would take four.
+	colons := 0
+	for i := len(Prefix(key)); 0 < i && i < len(key); i++ {
+		if key[i] != ':' {
+			continue
+		}
+		if colons++; colons == 3 && bytes.IndexByte(key[i+1:], '/') > 0 {
+			return key[:i+1]
+		}
 	}
 	return key
 }

@@ -149,12 +149,12 @@ func (m *mover) move(c *change) {
 		m.as, used = m.Carry(m.as, fullest.count, c.to)
 	}
 	m.write(func() {
-		end := m.book(c, used, fullest.count.At) // first, so that a crash in between loses nothing
+		m.book(c, used, fullest.count.At) // first, so that a crash in between loses nothing
 		for i := range all {
 			if !all[i].stays {
 				m.engine.Delete(all[i].key)
 			}
-			m.moveHolds(c, &all[i], used, end)
+			m.moveHolds(c, &all[i], used)
 		}
 	})
 }
@@ -169,7 +169,8 @@ func (m *mover) cut(c *change, at int64) {
 	own.count.Used = usedOf(standing)
 	m.write(func() {
 		m.engine.Delete(own.key)
-		m.moveHolds(c, &own, standing.Limit, m.book(c, standing.Limit, at))
+		m.book(c, standing.Limit, at)
+		m.moveHolds(c, &own, standing.Limit)
 	})
 }
 
@@ -178,25 +179,23 @@ func (m *mover) write(writes func()) {
 	m.engine.SkipNothing(func() { m.engine.Excuse(engine.Never, writes) })
 }
 
-// book raises the limit's own counter to what is left of tokens that were used at that time. It returns when the counter will
-// be empty.
-func (m *mover) book(c *change, used, at int64) (endNanos int64) {
+// book raises the limit's own counter to what is left of tokens that were used at that time.
+func (m *mover) book(c *change, used, at int64) {
 	r := engine.Request{Key: *c.key, Limit: c.to.Arguments}
 	own, _, _ := m.engine.Standing(&r.Key, &r.Limit) // a value of another type fails the next call
 	if further := used - usedOf(own); further > 0 {
 		m.engine.NoteKey(&r.Key)
 		m.engine.Uncounted(func() { debit(m.engine, &r, further, time.Duration(m.Now-at), new(gcra.Decision)) })
-		own, _, _ = m.engine.Standing(&r.Key, &r.Limit)
 	}
-	return m.Now + int64(own.FullNanos)
 }
 
 // moveHolds lets the caller's open tickets settle in the limit's own counter, which has taken so many tokens from a source.
-func (m *mover) moveHolds(c *change, s *source, taken, endNanos int64) {
+func (m *mover) moveHolds(c *change, s *source, taken int64) {
 	if m.engine.OpenTickets() == 0 {
 		return
 	}
-	move := limitstate.Move{From: &s.limit, To: &c.to.Arguments, End: endNanos}
+	own, _, _ := m.engine.Standing(c.key, &c.to.Arguments)
+	move := limitstate.Move{From: &s.limit, To: &c.to.Arguments, End: m.Now + int64(own.FullNanos)}
 	if taken == 0 {
 		move.Dropped = math.MaxInt64
 	} else if !s.limit.Window {
