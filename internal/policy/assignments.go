@@ -27,6 +27,7 @@ const (
 	grantedSubject = "g"  // followed by policy:limit@end; "largest-sum series" of an extra with that EXAT
 	startSubject   = "m"  // followed by policy:limit; the value is in start.go
 	endSubject     = "m@" // followed by an assignment's subject; the value is in ended.go
+	cutSubject     = "m<" // followed by policy:limit; the value is in ended.go
 )
 
 // IsNote reports whether an assignment is one of the server's own notes.

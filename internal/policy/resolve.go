@@ -15,6 +15,7 @@ type Choice struct {
 	Unknown      bool   // an assignment could not apply, since this node's file lacks it
 
 	HasStrayTopUp bool // a top-up has yet to Follow its limit to another period
+	HasDueCut     bool // a bucket has yet to be cut to the burst that it has since a temporary assignment ended
 }
 
 // A Resolver applies the order of precedence. The zero Resolver is ready, and one goroutine may use it
@@ -78,6 +79,8 @@ func (r *Resolver) Choose(s *Set, p *Policy, calledPlan []byte, as Assignments, 
 			} else if of, _ = Named(p.lines, name); of == nil {
 				c.Unknown = true
 			}
+		} else if isDueCut(a, p, now) {
+			c.HasDueCut = true
 		}
 	}
 	return c

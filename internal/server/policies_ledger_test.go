@@ -193,7 +193,7 @@ func (r *ledgerRun) changeTerms(c *ledgerCustomer) {
 	case roll < 20:
 		c.plan = plan
 		r.webhook("plan", c.id, "PLAN", c.plan)
-	case roll < 28: // an override keeps the bucket's rule, since the end of a trial does not cut a bucket to a lower burst
+	case roll < 28: // an override keeps the bucket's rule; policycmd's scenarios have the end of one with another burst
 		if c.trial, c.trialEnd = plan, r.now.Add(time.Duration(1+r.random.IntN(3*86400))*time.Second); c.ownRate == nil {
 			c.ownRate = new(c.rate)
 			r.webhook("override", c.id, "LIMIT", "calls", "rate", *c.ownRate)

@@ -106,8 +106,9 @@ func (m *mover) read(c *change, key []byte) (s source, ok bool) {
 	if limit == nil || limit.Window != c.to.Rule.Window {
 		return s, false
 	}
-	hasSamePeriods := limit.Calendar != nil && calendar.Same(limit.Calendar, c.to.Rule.Calendar) // so no move can lose anything
-	mayStillCount := !hasSamePeriods && m.mayBeNamed(c) && m.IsOfLine(c.policy, m.as, suffix)
+	// Moving a month to another billing day and back loses nothing, whereas moving it to a day would end it at midnight.
+	isAsLong := limit.Calendar != nil && c.to.Rule.Calendar != nil && limit.Calendar.Period == c.to.Rule.Calendar.Period
+	mayStillCount := !isAsLong && m.mayBeNamed(c) && m.IsOfLine(c.policy, m.as, suffix)
 	if mayStillCount && c.from == nil {
 		return s, false
 	}

@@ -40,6 +40,10 @@ func (s *Service) catchUp(w *worker, c *Check, as policy.Assignments) (hasChange
 		if l.Cut.Until > m.Now && w.debts.mayCut(key, l.Cut, m.Now) {
 			m.cut(&changed, l.Cut.At)
 		}
+		var endedAt int64
+		if endedAt, m.as = m.as.TakeCut(l.Limit, m.Now); endedAt != 0 && !l.Rule.Window && !l.Concurrent {
+			m.cut(&changed, endedAt)
+		}
 	}
 	for i := 0; len(m.as) > 0 && i < len(c.parts); i++ {
 		m.as = m.Follow(m.as, c.parts[i].policy)

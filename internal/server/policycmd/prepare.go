@@ -49,7 +49,7 @@ type Check struct {
 	hasUnknown     bool  // as in policy.Choice, for any part
 	namesPlan      bool  // a part does
 	hasStrayTopUp  bool  // as in policy.Choice, for any part
-	hasCut         bool  // a part's policy has a policy.Cut that still matters
+	hasCut         bool  // a part's policy has a policy.Cut that still matters, or its Choice a due one
 
 	// These have an element for each limit of all parts.
 	limits    []chosen
@@ -186,7 +186,7 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 		if mayVary {
 			choice := resolver.Choose(c.file.Set, p.policy, p.plan, as, c.engine.Now())
 			limits, planAssigned, c.hasUnknown = choice.Limits, choice.PlanAssigned, c.hasUnknown || choice.Unknown
-			c.hasStrayTopUp = c.hasStrayTopUp || choice.HasStrayTopUp
+			c.hasStrayTopUp, c.hasCut = c.hasStrayTopUp || choice.HasStrayTopUp, c.hasCut || choice.HasDueCut
 		}
 		c.hasCut = c.hasCut || p.policy.CutUntil > c.engine.Now()
 		if len(c.limits)+len(limits) > engine.MaxLimits {
