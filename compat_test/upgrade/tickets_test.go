@@ -1,6 +1,8 @@
 package upgrade
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -110,5 +112,25 @@ func TestTicketsAcrossReleases(t *testing.T) {
 		master.script(ticketCommands...)
 		replica.takeOver(master)
 		replica.checkTickets()
+	}
+}
+
+// TestCountThatBeganAnew goes on changing the limit of a caller whom 1.0.0 has given a new count and left the old counter.
+func TestCountThatBeganAnew(t *testing.T) {
+	t.Parallel()
+	dir, _ := fixture(t, oldrelease.Last, "tickets")
+	c := start(t, dir, testenv.FreePort(t), strings.Fields(policyArgs)...)
+	c.wantCheck("moved", "tokens 5", "allowed, 1295 of 1300/month:15")
+	c.script("CL.ASSIGN moved CYCLE 10")
+	c.wantCheck("moved", "tokens 1", "allowed, 1294 of 1300/month:10")
+	c.script("CL.ASSIGN moved CYCLE 15", "CL.ASSIGN moved LIMIT tokens month 1000/month:20")
+	c.wantCheck("moved", "tokens 1", "allowed, 1293 of 1300/month:20")
+
+	// An edit of the file finds the usage too, although it brings back the rule of the new count.
+	c.script("CL.UNASSIGN moved LIMIT tokens month")
+	for _, row := range [][2]string{{"1000/month:20", "1292 of 1300/month:20"}, {"1000/month", "1291 of 1300/month:15"}} {
+		check(t, os.WriteFile(filepath.Join(dir, "policies.conf"), []byte(strings.Replace(ticketFile, "1000/month", row[0], 1)), 0o644))
+		c.script("CL.POLICY LOAD")
+		c.wantCheck("moved", "tokens 1", "allowed, "+row[1])
 	}
 }

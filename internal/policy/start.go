@@ -8,6 +8,7 @@ import (
 
 // This file has the note on a count that began within a day of a change of its rule. Its value is "month start period":
 // when the count's month began and when the count did, in Unix ms, and the period that the limit had after the change.
+// Release 1.0.0 began a new count at every change and kept the old counter. Its note on that has a month of 0.
 
 func startSubjectOf(l *Limit) string { return startSubject + l.Policy + ":" + l.Name }
 
@@ -64,7 +65,32 @@ func (as Assignments) Missed(l *Limit, at int64) bool {
 		return false
 	}
 	month, start, period := readStart(note)
-	return month <= at/nanosPerMilli && at/nanosPerMilli < start && (string(period) == countOf(l) || isPeriodOf(period, l))
+	return month <= at/nanosPerMilli && at/nanosPerMilli < start && isCountOf(period, l)
+}
+
+func isCountOf(period []byte, l *Limit) bool {
+	return string(period) == countOf(l) || isPeriodOf(period, l)
+}
+
+// BeganAnew reports whether release 1.0.0 has begun the limit's count at 0, so that the usage in its other counters is over.
+func (as Assignments) BeganAnew(l *Limit) bool {
+	if len(as) == 0 || !l.Rule.Window {
+		return false
+	}
+	note := as.Find(startSubjectOf(l))
+	if note == nil {
+		return false
+	}
+	month, _, period := readStart(note)
+	return month == 0 && isCountOf(period, l)
+}
+
+// WithOneCounter makes BeganAnew false under every rule, for a limit whose other counters are gone.
+func (as Assignments) WithOneCounter(l *Limit) Assignments {
+	if len(as) > 0 && as.monthOfCount(l) == 0 {
+		return as.Without(startSubjectOf(l))
+	}
+	return as
 }
 
 func readStart(note *limitstate.Assignment) (month, start int64, period []byte) {

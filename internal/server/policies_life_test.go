@@ -168,7 +168,7 @@ func TestCustomersLife(t *testing.T) {
 			KEYS * => ["cl:{a}:own:1/1h"]`,
 		"errors change nothing": `
 			CL.ASSIGN a CYCLE => -ERR syntax error, want CL.ASSIGN *
-			CL.ASSIGN a CYCLE 0 => -ERR invalid cycle: want a day from 1 to 31 *
+			CL.ASSIGN a CYCLE 0 => -ERR invalid cycle: want a day from 1 to 31, *
 			CL.ASSIGN a CYCLE 32 => -ERR invalid cycle: *
 			CL.ASSIGN a CYCLE +5 => -ERR invalid cycle: *
 			CL.ASSIGN a CYCLE 2026-01-15 => -ERR invalid cycle: *

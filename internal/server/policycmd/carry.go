@@ -116,6 +116,9 @@ func (m *mover) read(c *change, key []byte) (s source, ok bool) {
 
 	wasInForce, last := c.from != nil && string(suffix) == c.from.KeySuffix, cmp.Or(c.from, c.to)
 	s.limit, s.count = *limit, policy.Count{Calendar: limit.Calendar, Allowance: last.Rule.Count, At: m.Now}
+	if !wasInForce && m.as.BeganAnew(last) {
+		return s, c.from != nil // it has no usage to give, and only a further change removes it
+	}
 	if limit.Calendar != nil { // a count tells a large usage from an end that the zone data has moved
 		s.limit.Count = min(last.Rule.Count, int64(calendar.Shortest(limit.Calendar.Period)))
 	}
@@ -146,7 +149,7 @@ func (m *mover) move(c *change) {
 		return
 	}
 	var used int64
-	if fullest.count.Used > 0 {
+	if m.as = m.as.WithOneCounter(c.to); fullest.count.Used > 0 {
 		m.as, used = m.Carry(m.as, fullest.count, c.to)
 	}
 	m.write(func() {
