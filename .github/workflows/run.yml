@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
-      image: rust:1.95-bookworm # Debian 12, as root
+      image: rust:1.100-bookworm # Debian 12, as root
       # Tests wait for orphans to go, run Chromium, listen on ::1, and make mounts and namespaces, which
       # Docker's AppArmor profile forbids. .ci/tests.sh reads the capabilities here. buildah needs all.
       options: >-
@@ -38,15 +38,24 @@ jobs:
         run: git config --system --add safe.directory '*'
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
+      - name: Install Python and Maven
+        run: |
+          micromamba create -q -y -p /opt/tools --override-channels -c conda-forge python=3.15 pip
+          micromamba install -q -y -p /opt/tools --override-channels -c conda-forge --no-deps maven
+          echo /opt/tools/bin >>"$GITHUB_PATH"
       - name: Keep builds and tools
         if: inputs.part == ''
         uses: actions/cache@v5

@@ -29,7 +29,7 @@ var counterLanguages = []counterLanguage{
 		libraries: []library{
 			{name: "go-redis/redis_rate", version: "10.0.1", pin: "github.com/go-redis/redis_rate/v10 v"},
 			{name: "ulule/limiter", version: "3.11.2", pin: "github.com/ulule/limiter/v3 v"},
-			{name: "throttled", version: "2.15.0", pin: "github.com/throttled/throttled/v2 v"},
+			{name: "throttled", version: "2.15.1", pin: "github.com/throttled/throttled/v2 v"},
 		},
 	},
 	{
@@ -39,8 +39,8 @@ var counterLanguages = []counterLanguage{
 			"rate-limit-redis/ioredis", "rate-limit-redis/node-redis",
 		},
 		libraries: []library{
-			{name: "rate-limiter-flexible", version: "11.7.1", pin: `"rate-limiter-flexible": "`},
-			{name: "rate-limit-redis", version: "6.0.1", pin: `"rate-limit-redis": "`},
+			{name: "rate-limiter-flexible", version: "11.10.0", pin: `"rate-limiter-flexible": "`},
+			{name: "rate-limit-redis", version: "6.0.2", pin: `"rate-limit-redis": "`},
 			{name: "express-rate-limit", version: "8.7.6", pin: `"express-rate-limit": "`},
 		},
 	},

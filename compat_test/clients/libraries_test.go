@@ -43,7 +43,7 @@ var languages = []language{
 	{
 		folder: "go", tools: []string{"go"}, pins: "go.mod", build: buildGo, limits: true,
 		libraries: []library{
-			{name: "go-redis", version: "9.23.0", pin: "github.com/redis/go-redis/v9 v", resp3: true},
+			{name: "go-redis", version: "9.24.1", pin: "github.com/redis/go-redis/v9 v", resp3: true},
 			{name: "rueidis", version: "1.0.80", pin: "github.com/redis/rueidis v", resp3: true},
 			{name: "redigo", version: "1.9.3", pin: "github.com/gomodule/redigo v"},
 		},
@@ -51,30 +51,30 @@ var languages = []language{
 	{
 		folder: "python", pins: "requirements.txt", build: buildPython, limits: true,
 		libraries: []library{
-			{name: "redis-py", version: "8.1.0", pin: "redis==", resp3: true},
-			{name: "redis-py-asyncio", version: "8.1.0", pin: "redis==", resp3: true},
-			{name: "valkey-glide", version: "2.6.0", pin: "valkey-glide-sync==", resp3: true},
+			{name: "redis-py", version: "8.2.1", pin: "redis==", resp3: true},
+			{name: "redis-py-asyncio", version: "8.2.1", pin: "redis==", resp3: true},
+			{name: "valkey-glide", version: "2.7.0", pin: "valkey-glide-sync==", resp3: true},
 		},
 	},
 	{
 		folder: "node", tools: []string{"node"}, pins: "package-lock.json", build: buildNode, limits: true,
 		libraries: []library{
-			{name: "node-redis", version: "6.3.1", pin: `"redis": "`, resp3: true},
-			{name: "ioredis", version: "6.0.0", pin: `"ioredis": "`, resp3: true},
+			{name: "node-redis", version: "6.4.0", pin: `"redis": "`, resp3: true},
+			{name: "ioredis", version: "6.2.0", pin: `"ioredis": "`, resp3: true},
 		},
 	},
 	{
 		folder: "java", tools: []string{"java", "javac"}, pins: "pom.xml", build: buildJava,
 		libraries: []library{
 			{name: "jedis", version: "8.0.2", pin: "<artifactId>jedis</artifactId>\n      <version>", resp3: true},
-			{name: "lettuce", version: "7.7.0", pin: "<artifactId>lettuce-core</artifactId>\n      <version>", resp3: true},
-			{name: "redisson", version: "4.7.0", pin: "<artifactId>redisson</artifactId>\n      <version>", resp3: true},
+			{name: "lettuce", version: "7.9.0", pin: "<artifactId>lettuce-core</artifactId>\n      <version>", resp3: true},
+			{name: "redisson", version: "4.8.0", pin: "<artifactId>redisson</artifactId>\n      <version>", resp3: true},
 		},
 	},
 	{
 		folder: "rust", tools: []string{"cargo"}, pins: "Cargo.lock", build: buildRust, limits: true,
 		libraries: []library{
-			{name: "redis-rs", version: "1.8.1", pin: "name = \"redis\"\nversion = \"", resp3: true},
+			{name: "redis-rs", version: "1.8.6", pin: "name = \"redis\"\nversion = \"", resp3: true},
 			{name: "redis-cell-rs", version: "0.3.0", pin: "name = \"redis-cell-rs\"\nversion = \"", resp3: true},
 		},
 	},

@@ -84,7 +84,7 @@ func TestLimiterInAnotherModule(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	goMod := fmt.Sprintf("module example.com/service\n\ngo 1.26.0\n\nrequire %s %s\n", modulePath, version)
+	goMod := fmt.Sprintf("module example.com/service\n\ngo 1.27.0\n\nrequire %s %s\n", modulePath, version)
 	flags := "GOFLAGS=" + os.Getenv("GOFLAGS") + " -mod=mod -modcacherw -buildvcs=false"
 	environment := append(publishByGit(t, root, version), flags, "GOSUMDB=off", "GOWORK=off")
 	program := t.TempDir()

@@ -1,5 +1,5 @@
 // Clients' addresses and their keys, as the Go package internal/rule/caller has them.
-import { isIPv4, isIPv6, type Server, type Socket } from 'node:net'
+import { isIPv4, isIPv6, type Socket } from 'node:net'
 import { check } from './check.js'
 
 export interface AddressOptions {
@@ -58,7 +58,7 @@ export function addressKey({ trustedProxies = [], trustUnixSocket = false, ipv6B
  * Says why a socket has no remote address. A TCP socket has none once its peer is gone, and must
  * not pass for a Unix socket then. Adapters for other runtimes pass a stand-in, or nothing.
  */
-export function withoutAddress(socket: (Socket & { server?: Server }) | undefined): 'gone' | 'unix' | 'other' {
+export function withoutAddress(socket: Socket | undefined): 'gone' | 'unix' | 'other' {
   if (!socket) return 'other'
   // In HTTP/2, destroyed is that of the stream, which outlives the socket for a moment.
   if (socket.destroyed || socket.localAddress || typeof (socket.server?.address() ?? '') !== 'string') return 'gone'

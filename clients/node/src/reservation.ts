@@ -44,8 +44,6 @@ export type Reservation = Disposal & {
   settle(cost?: Cost): Promise<void>
 }
 
-/** Compilers that translate `await using` look for the second where Node lacks the first. */
-const DISPOSE = (Symbol as { asyncDispose?: symbol }).asyncDispose ?? Symbol.for('Symbol.asyncDispose')
 /** Names the method that settles a request which has not run. */
 const CANCEL = Symbol('cancel')
 
@@ -222,7 +220,7 @@ function reservationFor(ledger: Ledger, decision: Decision): Reservation {
     get lost() { return handle.ledger.lost.signal },
     add: (tokens: Cost) => { handle.ledger.report(tokens, true) },
     settle,
-    [DISPOSE]: () => settle(),
+    [Symbol.asyncDispose]: () => settle(),
     [CANCEL]: () => handle.ledger.settle(false),
   } as unknown as Reservation
 }

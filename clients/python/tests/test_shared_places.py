@@ -22,7 +22,7 @@ def test_scenario(scenario, monkeypatch):
             async with limiter.reserve(call.get("key", "alice"), jobs, *limits, wait=wait):
                 ended = simulation.now * 1000
                 await asyncio.sleep(call.get("hold_ms", 0) / 1000)
-        except (Refused, asyncio.CancelledError):
+        except Refused, asyncio.CancelledError:
             return simulation.now * 1000, True
         return ended, False
 

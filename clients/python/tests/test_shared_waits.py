@@ -22,7 +22,7 @@ def test_scenario(scenario, monkeypatch):
         limits = [Limit(rule, rule, cost=call.get("cost", 1)) for rule in call["limits"]]
         try:
             await limiter.wait_async("a", *limits, timeout=call.get("timeout_ms", 10**6) / 1000)
-        except (Refused, asyncio.CancelledError):
+        except Refused, asyncio.CancelledError:
             return now_ms, True
         return now_ms, False
 
@@ -60,7 +60,7 @@ def test_turns(scenario, monkeypatch):
                 await limiter.acharge("a", *limits, cost)
             else:
                 await limiter.wait_async("a", *limits, timeout=call.get("timeout_ms", 10**6) / 1000)
-        except (Refused, asyncio.CancelledError):
+        except Refused, asyncio.CancelledError:
             return simulation.now * 1000, True
         return simulation.now * 1000, False
 

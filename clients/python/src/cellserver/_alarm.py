@@ -22,7 +22,7 @@ class Sleeper(Call):
         """Do this before looking at the reason to sleep, so that no call is missed."""
         self.done = self.left = False
 
-    def until(self, end: float) -> "Sleeper":
+    def until(self, end: float) -> Sleeper:
         self.max_wait = min(max(end - monotonic(), 0), _LONGEST_WAIT)
         return self
 

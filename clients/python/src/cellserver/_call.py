@@ -11,13 +11,11 @@ import threading
 import time
 from collections.abc import Callable, Generator, Iterable
 from contextlib import closing, suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from ._errors import NotRun, Unanswered
 from ._report import log
 from ._resp import Words
-
-_Result = TypeVar("_Result")
 
 
 class Call:
@@ -42,7 +40,7 @@ class Call:
     result: Any = None
 
     # These belong to the transport.
-    asking: "Call | None" = None  # the ASKING that goes before it
+    asking: Call | None = None  # the ASKING that goes before it
     requeued = False  # the peer has closed a connection under it
     in_doubt = False  # the store may have run it on that connection
     redirects = 0
@@ -137,10 +135,10 @@ def _complete(futures: list[asyncio.Future[None]]) -> None:
             future.set_result(None)
 
 
-Steps = Generator[Call | float, None, _Result]
+type Steps[Result] = Generator[Call | float, None, Result]
 
 
-def run(steps: Steps[_Result]) -> _Result:
+def run[Result](steps: Steps[Result]) -> Result:
     try:
         while True:
             step = next(steps)
@@ -149,13 +147,13 @@ def run(steps: Steps[_Result]) -> _Result:
             else:
                 time.sleep(step)
     except StopIteration as end:
-        result: _Result = end.value
+        result: Result = end.value
         return result
     finally:
         steps.close()
 
 
-async def run_async(steps: Steps[_Result]) -> _Result:
+async def run_async[Result](steps: Steps[Result]) -> Result:
     try:
         while True:
             step = next(steps)
@@ -164,7 +162,7 @@ async def run_async(steps: Steps[_Result]) -> _Result:
             else:
                 await asyncio.sleep(step)
     except StopIteration as end:
-        result: _Result = end.value
+        result: Result = end.value
         return result
     finally:
         steps.close()

@@ -37,7 +37,7 @@ class Charge:
     @staticmethod
     def of(
         triple: Triple, tokens: int, policies: PolicyMemory, now: float, age: float = 0.0
-    ) -> "Charge":
+    ) -> Charge:
         """Return a charge that is handed in now, for a call that was made `age` seconds ago."""
         if isinstance(triple, RuleTriple):
             return Charge(triple, [triple.rule], _bounded(tokens, triple), now - age)
@@ -69,7 +69,7 @@ class Charge:
         """Return a command that tries the store in its place, and can be repeated."""
         return *self.target, 0
 
-    def add_to(self, parts: list["Charge"], now: float) -> list["Charge"]:
+    def add_to(self, parts: list[Charge], now: float) -> list[Charge]:
         """Add it to the tokens that wait for its key, which are in the order of their times.
 
         Each part ages by itself. Beyond their bound, the two that span least for their age become
@@ -90,7 +90,7 @@ class Charge:
             parts[i : i + 2] = [parts[i]._plus(parts[i + 1], now)]
         return expired
 
-    def _kept(self) -> "Charge":
+    def _kept(self) -> Charge:
         send_by = self.send_by
         if not self.to_policy and self.rules[0].algorithm == "window":
             send_by = min(send_by, self.rules[0].window(self.at)[1])
@@ -105,14 +105,14 @@ class Charge:
         exact = [r for r in windows if r is longest or r.period >= _EXACT_PERIOD]
         return min((rule.window(self.at)[1] for rule in exact), default=math.inf)
 
-    def _gap(self, later: "Charge", now: float) -> float:
+    def _gap(self, later: Charge, now: float) -> float:
         """Return how much younger a sum would make the tokens, or 0 if that does not matter."""
         exact = not self.to_policy and self.rules[0].algorithm in ("bucket", "window")
         if exact or later.at - self.since < 1:
             return 0
         return (later.at - self.since) / (max(now - later.at, 0) + 1)
 
-    def _plus(self, later: "Charge", now: float) -> "Charge":
+    def _plus(self, later: Charge, now: float) -> Charge:
         first = self._drained(now)
         second = later._drained(now)
         tokens = _bounded(first.tokens + second.tokens, self.triple)
@@ -121,7 +121,7 @@ class Charge:
         send_by = max(first.send_by, second.send_by)
         return replace(first, tokens=tokens, at=at, send_by=send_by)
 
-    def due(self, now: float) -> "Charge | None":
+    def due(self, now: float) -> Charge | None:
         """Return what is left to send, or None if no limit would still count it."""
         charge = self._drained(now)
         counts_until = max(map(self._counts_until, self.rules), default=math.inf)
@@ -142,7 +142,7 @@ class Charge:
             return self.at + (rule.burst + abs(self.tokens)) / rule.rate
         return rule.window(self.at)[1] if rule.algorithm == "window" else self.at + rule.period
 
-    def _drained(self, now: float) -> "Charge":
+    def _drained(self, now: float) -> Charge:
         """Take off what a rule's bucket would have gained since. For a policy, the store does."""
         if self.to_policy or self.rules[0].algorithm != "bucket":
             return self

@@ -8,7 +8,7 @@ import ssl
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from ._errors import Address, StoreError, store_error
 from ._process import park_if_forked, uptime
@@ -25,8 +25,6 @@ _HANDSHAKES = 3  # that a server may close before that is an outage
 _READ_BYTES = 1 << 16
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 _NO_PASSWORD = "without any password configured"  # in the reply to AUTH
-
-_Result = TypeVar("_Result")
 
 
 class Connection:
@@ -62,7 +60,7 @@ class Connection:
             raise replies[0]
         return replies[0]
 
-    def _retry(self, operation: Callable[[], _Result], deadline: float) -> _Result:
+    def _retry[Result](self, operation: Callable[[], Result], deadline: float) -> Result:
         """Repeat an operation on the socket until it no longer has to wait."""
         while True:
             park_if_forked(self._pid)

@@ -10,7 +10,7 @@ from ._process import start_thread
 class Dialer:
     """One attempt at a time, for one owner.
 
-    The thread stays for later attempts. Python 3.12 would start none at exit, and under gevent each
+    The thread stays for later attempts. Python would start none at exit, and under gevent each
     that ends leaves descriptors behind.
     """
 

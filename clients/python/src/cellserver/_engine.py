@@ -104,7 +104,7 @@ class Engine:
         if self.store and not isinstance(outcome, StoreError):
             try:
                 return read(command, triples, outcome, charges is not None, self.local, now)
-            except (AttributeError, LookupError, TypeError, ValueError):
+            except AttributeError, LookupError, TypeError, ValueError:
                 outcome = store_error(None, f"unexpected reply to {command!s}", StoreError)
         if needs_reserve(outcome):  # the server's words name its commands, and not this package's
             outcome = concurrent_error(rejected_policy(outcome) or triples[0].name)

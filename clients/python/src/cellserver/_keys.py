@@ -223,7 +223,7 @@ class Header:
         if self._name == "host" or not re.fullmatch(r"[a-z0-9_-]+", self._name):
             raise ValueError(f"the header {name!r} cannot identify a caller; write a key function")
 
-    def _or_address(self, address: ClientAddress) -> "Header":
+    def _or_address(self, address: ClientAddress) -> Header:
         """Return a Header that falls back to `address`, unless this one has its own fallback."""
         return Header(self._name, self._fallback or address)
 

@@ -205,13 +205,13 @@ class Limiter:
         """`close` for asyncio. If it is cancelled, what still waits is dropped at once."""
         await run_async(self._close())
 
-    def __enter__(self) -> "Limiter":
+    def __enter__(self) -> Limiter:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    async def __aenter__(self) -> "Limiter":
+    async def __aenter__(self) -> Limiter:
         return self
 
     async def __aexit__(self, *_: object) -> None:

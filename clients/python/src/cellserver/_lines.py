@@ -23,7 +23,7 @@ class Line:
     name: Hashable
     refusal: Status  # the latest
     retry_at: float = 0.0
-    queue: list["Waiter"] = field(default_factory=list)  # by arrival
+    queue: list[Waiter] = field(default_factory=list)  # by arrival
     called: int = 0  # those that have left the queue to ask the store
 
 

@@ -78,12 +78,12 @@ class Reservation:
             costs = {i: self._reported.get(i, 0) + tokens for i, tokens in more.items()}
             self._report(costs, more)
 
-    def take(self) -> "Reservation":
+    def take(self) -> Reservation:
         """Take the estimate and return the reservation, or raise Refused."""
         run(self._take(None))
         return self
 
-    async def atake(self) -> "Reservation":
+    async def atake(self) -> Reservation:
         """`take` for asyncio. If it is cancelled, whatever the store takes is refunded."""
         await run_async(self._take(asyncio.get_running_loop() if self._wait else None))
         return self
@@ -96,13 +96,13 @@ class Reservation:
         """`settle` for asyncio. Once it has begun, cancelling it does not stop the settling."""
         await run_async(self._settle(cost))
 
-    def __enter__(self) -> "Reservation":
+    def __enter__(self) -> Reservation:
         return self.take()
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         (run_without_waiting if kind is GeneratorExit else run)(self._settle(None))
 
-    async def __aenter__(self) -> "Reservation":
+    async def __aenter__(self) -> Reservation:
         return await self.atake()
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:

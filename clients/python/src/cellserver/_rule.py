@@ -4,7 +4,7 @@ import calendar
 import logging
 import re
 from dataclasses import dataclass
-from datetime import date, datetime, timedelta, timezone, tzinfo
+from datetime import UTC, date, datetime, timedelta, tzinfo
 from functools import cached_property, lru_cache
 from zoneinfo import ZoneInfo
 
@@ -50,7 +50,7 @@ class Rule:
     unlimited: bool = False  # it refuses nothing, and `count` is the most that can be counted
 
     @staticmethod
-    def parse(text: str) -> "Rule":
+    def parse(text: str) -> Rule:
         """Read a rule, or raise ValueError."""
         rule = read_rule(text)
         if _load_zone(rule.zone) is None:
@@ -120,7 +120,7 @@ class Rule:
             start = now - now % (self.period_ms / 1000)
             return start, start + self.period_ms / 1000
         # A policy may name a zone that only the server knows. Its decisions must still stand.
-        zone = _load_zone(self.zone) or timezone.utc
+        zone = _load_zone(self.zone) or UTC
         days = self._days(datetime.fromtimestamp(now, zone).date())
         start, end = (datetime(d.year, d.month, d.day, tzinfo=zone).timestamp() for d in days)
         return start, end
@@ -255,8 +255,8 @@ def _spell_zone(name: str) -> str:
 @lru_cache(maxsize=1024)
 def _load_zone(name: str) -> tzinfo | None:
     if name == "UTC":
-        return timezone.utc
+        return UTC
     try:
         return ZoneInfo(name) if _ZONE.fullmatch(name) else None
-    except (KeyError, OSError, ValueError):
+    except KeyError, OSError, ValueError:
         return None

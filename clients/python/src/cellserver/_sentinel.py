@@ -2,13 +2,10 @@
 
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TypeVar
 
 from ._connect import Connection, Connector, announced
 from ._errors import Address, StoreError, store_error
 from ._url import Target
-
-_Result = TypeVar("_Result")
 
 
 class _NoMasterNamed(StoreError):
@@ -56,14 +53,14 @@ class Sentinels:
             self._polled[0].close()
             self._polled = None
 
-    def _find(
-        self, verify: Callable[[Address], _Result]
-    ) -> tuple[tuple[Connection, Address], _Result]:
+    def _find[Result](
+        self, verify: Callable[[Address], Result]
+    ) -> tuple[tuple[Connection, Address], Result]:
         """Return the first Sentinel whose master passes `verify`, and what that returned.
 
         One that names a replica or a dead server may have missed a failover, so the next is asked.
         """
-        results: list[_Result] = []
+        results: list[Result] = []
         failed: dict[Address, StoreError] = {}  # so that a silent master is waited for only once
 
         def ask(sentinel: Connection, asked: Address) -> None:

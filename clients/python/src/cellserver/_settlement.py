@@ -55,7 +55,7 @@ class Settlement:
     in_doubt: bool = False  # it was written and got no reply, so the store may have booked it
 
     @staticmethod
-    def of_id(triple: Triple, id_: bytes, tokens: int, now: float, age: float) -> "Settlement":
+    def of_id(triple: Triple, id_: bytes, tokens: int, now: float, age: float) -> Settlement:
         name = triple.name.encode(errors="surrogatepass")
         ticket = hashlib.sha256(b"%b\n%b" % (name, id_)).hexdigest()[:32]
         lines, at = [Line(triple, 0, tokens)], now - age
@@ -83,7 +83,7 @@ class Settlement:
         """Return a command that tries the store in its place, and leaves nothing behind."""
         return "CL.SETTLE", "probe", 1, 0, *self.triple.words(0)
 
-    def due(self, now: float) -> "Settlement | None":
+    def due(self, now: float) -> Settlement | None:
         return self if now < self.send_by else None
 
     def unanswered(self, written: float) -> None:
@@ -92,14 +92,14 @@ class Settlement:
         if not self.has_id:
             self.send_by = min(self.send_by, written + _RESEND)
 
-    def by_slot(self) -> list["Settlement"]:
+    def by_slot(self) -> list[Settlement]:
         """Split it for a cluster, which then has rejected the reservation too."""
         slots: dict[int, list[Line]] = {}
         for line in self.lines:
             slots.setdefault(key_slot(line.triple.caller), []).append(line)
         return [replace(self, lines=lines) for lines in slots.values()]
 
-    def split_off(self, error: object) -> tuple["Settlement", "Settlement"] | None:
+    def split_off(self, error: object) -> tuple[Settlement, Settlement] | None:
         """Return the part for a policy that the store has rejected and the rest, if it has both."""
         rejected = [line for line in self.lines if rejects(error, line.triple)]
         rest = [line for line in self.lines if line not in rejected]

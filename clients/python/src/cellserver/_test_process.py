@@ -64,7 +64,7 @@ class ServerProcess:
         pid = str(self._process.pid)
         self._spawn(["/bin/sh", "-c", _WATCHDOG, "watchdog", pid, str(self.folder)], stack)
 
-    def _spawn(self, command: list[str], stack: ExitStack) -> "subprocess.Popen[bytes]":
+    def _spawn(self, command: list[str], stack: ExitStack) -> subprocess.Popen[bytes]:
         """A session of its own keeps Ctrl-C in a debugger from ending the process."""
         with (self.folder / "log").open("ab") as log:
             process = subprocess.Popen(

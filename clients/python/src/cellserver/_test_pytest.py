@@ -44,7 +44,7 @@ class _Plugin:
             self._context._verify()
 
     @pytest.hookimpl(hookwrapper=True)
-    def pytest_fixture_setup(self, fixturedef: Any) -> Generator[None, Any, None]:
+    def pytest_fixture_setup(self, fixturedef: Any) -> Generator[None, Any]:
         """Keep the setup and teardown of a fixture with a wider scope from the real server.
 
         Functions such as setup_module get the limiters as they are, so that they can prepare them.

@@ -82,7 +82,7 @@ class RuleTriple:
     def has_name(self, name: str) -> bool:
         return name == self.name
 
-    def same_count(self, other: "Triple") -> bool:
+    def same_count(self, other: Triple) -> bool:
         return isinstance(other, RuleTriple) and other.caller == self.caller
 
 
@@ -120,7 +120,7 @@ class PolicyTriple:
     def has_name(self, name: str) -> bool:
         return name.lower() == self.name
 
-    def same_count(self, other: "Triple") -> bool:
+    def same_count(self, other: Triple) -> bool:
         """A caller's count in a policy is the same under every plan."""
         same_policy = isinstance(other, PolicyTriple) and other.name == self.name
         return same_policy and other.caller == self.caller

@@ -5,7 +5,7 @@ import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import AsyncExitStack
 from functools import partial, wraps
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 from weakref import WeakSet
 
 from asgiref.sync import async_to_sync, iscoroutinefunction, markcoroutinefunction, sync_to_async
@@ -35,18 +35,15 @@ from ._reservation import Reservation
 
 __all__ = ["RateLimitMiddleware", "rate_limit", "refusal_response", "reserve"]
 
-_View = TypeVar("_View", bound=Callable[..., Any])
-_Result = TypeVar("_Result")
 
-
-def rate_limit(
+def rate_limit[View: Callable[..., Any]](
     limiter: Limiter,
     limits: RequestLimits,
     *,
     key: KeyFunction | None = None,
     address: ClientAddress | None = None,
     on_refusal: OnRefusal | None = None,
-) -> Callable[[_View], _View]:
+) -> Callable[[View], View]:
     """Return a decorator that limits a view, a view class or one of its methods, sync or async.
 
     `limits` may be a function of the request, which exempts it by returning an empty list. `key` is
@@ -57,7 +54,7 @@ def rate_limit(
     return partial(_decorated, start=partial(_Limited, settings))
 
 
-def reserve(
+def reserve[Result](
     limiter: Limiter,
     limits: RequestLimits,
     *,
@@ -65,7 +62,7 @@ def reserve(
     key: KeyFunction | None = None,
     address: ClientAddress | None = None,
     on_refusal: OnRefusal | None = None,
-) -> Callable[[Callable[..., _Result]], Callable[..., _Result]]:
+) -> Callable[[Callable[..., Result]], Callable[..., Result]]:
     """Return a decorator that takes estimates and places, and gives the view `reservation`.
 
     It is settled when the response has ended, in whatever way. `cost` replaces the limits'

@@ -65,18 +65,18 @@ class RateLimitThrottle(BaseThrottle):
             # This raises for a mistake, at import.
             Settings(cls.limiter, cls.limits, cls.key, cls.address, cls.on_refusal)
 
-    def get_limits(self, request: "Request", view: "APIView") -> Limits:
+    def get_limits(self, request: Request, view: APIView) -> Limits:
         limits = type(self).limits  # through the class, so that a function is not bound
         wanted: Limits = _resolved(limits(request)) if callable(limits) else limits
         return wanted
 
-    def get_key(self, request: "Request", view: "APIView") -> Key | None:
+    def get_key(self, request: Request, view: APIView) -> Key | None:
         key = type(self).key
         function = None if key is _DEFAULT_ADDRESS else with_address(key, self.address)
         given: Key | None = _resolved((function or self.address)(request))
         return given
 
-    def allow_request(self, request: "Request", view: "APIView") -> bool:
+    def allow_request(self, request: Request, view: APIView) -> bool:
         if not (limits := as_sequence(_resolved(self.get_limits(request, view)))):
             return True
         given = _resolved(self.get_key(request, view))
@@ -109,7 +109,7 @@ class _Dispatch:
     by a batch endpoint, so this belongs to the view, which is made anew each time.
     """
 
-    def __init__(self, view: "APIView", request: "Request") -> None:
+    def __init__(self, view: APIView, request: Request) -> None:
         self.decisions = decisions_of(request)
         self.refusal: Decision | None = None
         self._on_refusal: OnRefusal | None = None
@@ -123,7 +123,7 @@ class _Dispatch:
         vars(view)["finalize_response"] = self._finalize_response
 
     @staticmethod
-    def of(view: "APIView", request: "Request", question: object) -> "_Dispatch":
+    def of(view: APIView, request: Request, question: object) -> _Dispatch:
         dispatch: _Dispatch | None = vars(view).get("_cellserver_dispatch")
         if dispatch is None:
             dispatch = vars(view)["_cellserver_dispatch"] = _Dispatch(view, request)
@@ -172,9 +172,7 @@ class _Dispatch:
             self._on_refusal = on_refusal
             self.decisions.append(decision)
 
-    def _finalize_response(
-        self, request: "Request", response: Any, *args: Any, **kwargs: Any
-    ) -> Any:
+    def _finalize_response(self, request: Request, response: Any, *args: Any, **kwargs: Any) -> Any:
         # The view may have caught the refusal, and gone on.
         failed = getattr(response, "exception", False) or getattr(response, "status_code", 0) >= 400
         refusal = self.refusal if failed else None

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial, wraps
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from flask import Blueprint, Flask, Response, after_this_request, current_app, request
 from werkzeug.wrappers import Response as AnyResponse
@@ -24,18 +24,15 @@ from ._middleware import (
 
 __all__ = ["limit_requests", "rate_limit", "refusal_response", "reserve"]
 
-_View = TypeVar("_View", bound=Callable[..., Any])
-_Response = TypeVar("_Response", bound=AnyResponse)
 
-
-def rate_limit(
+def rate_limit[View: Callable[..., Any]](
     limiter: Limiter,
     limits: RequestLimits,
     *,
     key: KeyFunction | None = None,
     address: ClientAddress | None = None,
     on_refusal: OnRefusal | None = None,
-) -> Callable[[_View], _View]:
+) -> Callable[[View], View]:
     """Return a decorator that limits a view. It goes below the route, and below authentication.
 
     `limits` may be a function of the request, which exempts it by returning an empty list. `key` is
@@ -44,7 +41,7 @@ def rate_limit(
     """
     settings = Settings(limiter, limits, key, address, on_refusal)
 
-    def decorate(view: _View) -> _View:
+    def decorate(view: View) -> View:
         _require_function(view)
 
         @wraps(view)
@@ -53,7 +50,7 @@ def rate_limit(
                 return refused
             return current_app.ensure_sync(view)(*args, **kwargs)
 
-        return cast(_View, limited)
+        return cast(View, limited)
 
     return decorate
 
@@ -189,6 +186,8 @@ def _usual_refusal(decision: Decision) -> Response:
     return current_app.response_class(body, decision.status_code, headers)
 
 
-def _with_headers(response: _Response, decisions: list[Decision], *, refused: bool) -> _Response:
+def _with_headers[Reply: AnyResponse](
+    response: Reply, decisions: list[Decision], *, refused: bool
+) -> Reply:
     add_headers(response.headers, decisions, refused=refused)
     return response

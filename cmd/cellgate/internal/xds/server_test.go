@@ -53,7 +53,7 @@ func serve(t *testing.T, listener net.Listener, options ...grpc.ServerOption) *m
 			offer(m.headers, headers)
 			return nil
 		},
-		StreamRequestFunc: func(_ int64, request *discovery.DiscoveryRequest) error {
+		StreamRequestFunc: func(_ context.Context, _ int64, request *discovery.DiscoveryRequest) error {
 			offer(m.requests, proto.CloneOf(request))
 			return nil
 		},
