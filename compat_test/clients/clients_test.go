@@ -76,7 +76,7 @@ func testGoRedis(t *testing.T, client *redis.Client) {
 		t.Error("TTL", ttl, err)
 	}
 	found := 0
-	for keys := client.Scan(ctx, 0, "pipelined*", 3).Iterator(); keys.Next(ctx); {
+	for range client.Scan(ctx, 0, "pipelined*", 3).Iterator().Vals(ctx) {
 		found++
 	}
 	if found != 10 {

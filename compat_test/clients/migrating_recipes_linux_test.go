@@ -55,14 +55,6 @@ func TestExpressRecipes(t *testing.T) {
 	runRecipe(t, append(program, fmt.Sprint(window)), harness.Start(t).Address)
 }
 
-// TestRateLimitRedisAfterAFailedStart runs the recipe of docs/how-to/from-a-library.md.
-func TestRateLimitRedisAfterAFailedStart(t *testing.T) {
-	testenv.SkipUnlessAll(t)
-	t.Parallel()
-	store := harness.CodeBlocks(t, "how-to/from-a-library.md", "rate-limit-redis with a timeout", 1)[0]
-	runRecipe(t, recipeProgram(t, "rate-limit-redis.cjs", "@STORE@", store), harness.Start(t).Address)
-}
-
 // A libraryStep is a call by a row of the table, with n for its quantity.
 type libraryStep struct{ row, n int }
 

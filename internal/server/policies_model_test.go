@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -142,6 +143,22 @@ func (m *modelIdentity) cutBursts(before map[string][]modelLimit, now int64) {
 	}
 }
 
+// hasLostBurst forgets the temporary assignments that have ended, and reports whether such an end has lowered a burst below
+// what was used.
+func (m *modelIdentity) hasLostBurst(now int64) (lost bool) {
+	for _, a := range m.temporary {
+		for _, policy := range []string{"api", "login"} {
+			was := m.limits(policy, "", a.end-1)
+			for i, l := range m.limits(policy, "", a.end) {
+				hasLowered := a.end <= now && l.every > 0 && l.count < was[i].count
+				lost = lost || hasLowered && m.used[fmt.Sprint(policy, " ", l.name, " every ", l.every)] > a.end+l.count*l.every
+			}
+		}
+	}
+	maps.DeleteFunc(m.temporary, func(_ string, a modelAssignment) bool { return a.end <= now })
+	return lost
+}
+
 // step draws a command, applies it to the model, and returns its words after the id, and its reply.
 func (m *modelIdentity) step(random *rand.Rand, now int64) (name string, words []string, reply string) {
 	pick := func(of ...string) string { return of[random.IntN(len(of))] }
@@ -149,6 +166,10 @@ func (m *modelIdentity) step(random *rand.Rand, now int64) (name string, words [
 	policy := pick("api", "api", "api:pro", "api:team", "login", "login:pro", "login:team")
 	defer m.cutBursts(map[string][]modelLimit{"api": m.limits("api", "", now), "login": m.limits("login", "", now)}, now)
 	switch roll := random.IntN(100); {
+	case m.hasLostBurst(now), roll >= 98: // package policycmd tests the cut at such an end
+		clear(m.used)
+		clear(m.bans)
+		return "CL.RESET", nil, "*"
 	case roll < 12:
 		a := modelAssignment{plan: pick("pro", "team"), limit: modelLimit{count: 2 + random.Int64N(9), every: random.Int64N(2) * 10}}
 		if words = strings.Fields(subject); subject == "PLAN" {
@@ -168,10 +189,6 @@ func (m *modelIdentity) step(random *rand.Rand, now int64) (name string, words [
 		delete(m.lasting, subject)
 		delete(m.temporary, subject)
 		return "CL.UNASSIGN", strings.Fields(subject), fmt.Sprint(count(found))
-	case roll < 22:
-		clear(m.used)
-		clear(m.bans)
-		return "CL.RESET", nil, "*"
 	case roll < 30:
 		name, plan, _ := strings.Cut(policy, ":")
 		for _, l := range m.limits(name, plan, now) {

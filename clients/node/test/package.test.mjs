@@ -114,7 +114,7 @@ async function compile(cwd) {
   const typed = read('clients/node/test/typed.txt')
   const files = [['typed.mts', typed], ['typed.cts', typed], ...Object.entries(programs).map(([name, text]) => [`${name}.mts`, text])]
   for (const [name, text] of files) writeFileSync(join(cwd, name), text)
-  const tsc = [join(source, 'node_modules/typescript/bin/tsc'), '--strict', '--skipLibCheck', '--module', 'node16', '--target', 'es2022']
+  const tsc = [join(source, 'node_modules/typescript/bin/tsc'), '--strict', '--skipLibCheck', '--module', 'node20', '--target', 'es2025']
   await run(process.execPath, [...tsc, ...files.map(([name]) => name)], { cwd }).catch(error => assert.fail(error.stdout))
 }
 

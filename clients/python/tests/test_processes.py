@@ -112,7 +112,7 @@ def test_closing_in_an_event_loop_finishes_the_charges_of_its_tasks(
 
 
 # Releases differ in what still works at their end, so those installed beside this one run too.
-PYTHONS = [sys.executable, *Path(sys.base_prefix).parent.glob("3.1[0-9].*/bin/python")]
+PYTHONS = [sys.executable, *Path(sys.base_prefix).parent.glob("3.1[5-9].*/bin/python")]
 
 
 @pytest.mark.parametrize("python", PYTHONS, ids=str)

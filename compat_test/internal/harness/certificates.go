@@ -44,6 +44,7 @@ func MakeCertificatesFor(t testing.TB, name string, address net.IP) Certificates
 	}
 	authority, server := template("authority"), template("server")
 	authority.IsCA, authority.KeyUsage = true, x509.KeyUsageCertSign
+	authority.SubjectKeyId = []byte("authority") // Python rejects a certificate that does not name its issuer's key
 	server.KeyUsage, server.ExtKeyUsage = x509.KeyUsageDigitalSignature, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	server.DNSNames, server.IPAddresses = []string{name}, []net.IP{address}
 	authorityKey, serverKey := newKey(t), newKey(t)
