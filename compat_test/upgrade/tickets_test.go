@@ -32,8 +32,29 @@ var ticketCommands = []string{
 	"CL.ASSIGN topped EXTRA tokens month 500", "CL.RESERVE t 86400000 topped tokens 1400",
 }
 
-// checkTickets goes on with what ticketCommands have begun.
+// checkTickets goes on with what ticketCommands have begun on an earlier release.
 func (c *client) checkTickets() {
+	c.t.Helper()
+	c.checkSettling()
+	// A top-up knows its period, and what an earlier period has had of it.
+	c.wantCheck("suspended", "tokens 1", "allowed, 9 of 10/day")
+	c.wantCheck("moved", "tokens 1", "allowed, 1299 of 1300/month:15")
+	c.script("CL.UNASSIGN suspended PLAN", "CL.ASSIGN moved EXTRA tokens month 600 EXAT "+year2100)
+	c.wantCheck("suspended", "tokens 1", "allowed, 399 of 1500/month")
+	c.wantCheck("moved", "tokens 1", "allowed, 1398 of 1400/month:15")
+}
+
+// checkCarried goes on with what ticketCommands have begun on this release, which has moved the usage at each change.
+func (c *client) checkCarried() {
+	c.t.Helper()
+	c.checkSettling()
+	c.wantCheck("suspended", "tokens 1", "over, 0 of 10/day")
+	c.wantCheck("moved", "tokens 1", "allowed, 299 of 1500/month:15")
+	c.script("CL.ASSIGN moved EXTRA tokens month 600 EXAT " + year2100)
+	c.wantCheck("moved", "tokens 1", "allowed, 398 of 1600/month:15")
+}
+
+func (c *client) checkSettling() {
 	c.t.Helper()
 	for id, want := range map[string]string{"less": "200", "org": "200", "settled": "0"} {
 		policy := field(c.do("CL.USAGE", id, "tokens"), "policies").Elements[0]
@@ -71,12 +92,6 @@ func (c *client) checkTickets() {
 			c.t.Errorf("%s: got %s, want %s", row[0], got, row[1])
 		}
 	}
-	// A top-up knows its period, and what an earlier period has had of it.
-	c.wantCheck("suspended", "tokens 1", "allowed, 9 of 10/day")
-	c.wantCheck("moved", "tokens 1", "allowed, 1299 of 1300/month:15")
-	c.script("CL.UNASSIGN suspended PLAN", "CL.ASSIGN moved EXTRA tokens month 600 EXAT "+year2100)
-	c.wantCheck("suspended", "tokens 1", "allowed, 399 of 1500/month")
-	c.wantCheck("moved", "tokens 1", "allowed, 1398 of 1400/month:15")
 }
 
 func TestStoredTickets(t *testing.T) {
@@ -111,7 +126,11 @@ func TestTicketsAcrossReleases(t *testing.T) {
 		replica.await("master_link_status:up", "INFO")
 		master.script(ticketCommands...)
 		replica.takeOver(master)
-		replica.checkTickets()
+		if oldLeads {
+			replica.checkTickets()
+		} else {
+			replica.checkCarried()
+		}
 	}
 }
 
