@@ -209,7 +209,7 @@ func (s userStore) useConsole(t *testing.T) {
 	post("/masters", fields{}, `"nodes":[{`)
 	post("/scan", fields{"Node": node, "Filter": []string{"PLAN", "pro"}}, `"`+id+`"`)
 	post("/rows", fields{"IDs": []string{id}}, `"plan":"pro"`)
-	post("/preview", fields{"ID": id, "Commands": [][]string{{"CL.ASSIGN", "CYCLE", "15"}}}, `"anew"`)
+	post("/preview", fields{"ID": id, "Commands": [][]string{{"CL.ASSIGN", "CYCLE", "15"}}}, `"rule":"10,000 per month from day 15"`)
 	command("DEL "+id, `"reply":1`)
 	command("CL.RESET "+id, `"reply":`)
 	command("CL.UNASSIGN "+id+" ALL", `"reply":1`)

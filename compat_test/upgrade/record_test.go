@@ -167,7 +167,7 @@ func recordBilling(t *testing.T) {
 
 func recordTickets(t *testing.T) {
 	setClock(t, fixtureDir(t, "tickets"))
-	recordCallers(t, "tickets", ticketFile, func(c *client) { c.script(ticketCommands...) }, (*client).checkTickets)
+	recordCallers(t, "tickets", ticketFile, func(c *client) { c.script(ticketCommands...) }, (*client).checkCarried)
 }
 
 func recordResets(t *testing.T) {
