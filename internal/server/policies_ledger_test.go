@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 
 // A ledgerRun is a server, and the ledger that it must agree with.
 type ledgerRun struct {
+	nowNanos atomic.Int64 // now, for the goroutines of the server
+
 	t         *testing.T
 	server    *Server
 	client    *client
@@ -67,7 +70,8 @@ func (r *ledgerRun) start(configure func(*Config)) *Server {
 		configure(c)
 		c.Shards, c.LogLevel = 1+r.random.IntN(3), "nothing"
 	})
-	s.policies.Now = func() int64 { return r.now.UnixNano() }
+	r.nowNanos.Store(r.now.UnixNano())
+	s.policies.Now = r.nowNanos.Load
 	for _, file := range []string{"other limit 1/1s\n", r.prices.file()} { // as if it had first read the file at that time
 		replaceFile(r.t, s.config().PolicyFile, file)
 		if err := s.policies.Reload(); err != nil {
@@ -97,6 +101,7 @@ func (r *ledgerRun) passTime(c *ledgerCustomer) {
 		}
 	}
 	r.now = next
+	r.nowNanos.Store(next.UnixNano())
 	setTime(r.server, r.now)
 	for _, c := range r.customers {
 		c.advance(r.now)
