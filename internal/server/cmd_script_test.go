@@ -239,9 +239,14 @@ func TestScriptTimeIsItsOwn(t *testing.T) {
 	})
 }
 
-// TestShortScriptsShareTurns: a pipeline of short scripts is not answered by a write for each.
+// TestShortScriptsShareTurns: a pipeline of short scripts is not answered by a write for each. In real time, a slow
+// machine would use up a turn with each script.
 func TestShortScriptsShareTurns(t *testing.T) {
 	parallel(t)
+	inFakeTime(t, testShortScriptsShareTurns)
+}
+
+func testShortScriptsShareTurns(t *testing.T) {
 	c := dial(t, startServer(t, func(*Config) {}))
 	c.do("EVAL", "return 1", "0")
 	const n = 32
