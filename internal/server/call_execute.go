@@ -240,5 +240,8 @@ func (l *loop) letGo(e *entry) {
 	c.pending = e.pending
 	c.keep(e.rest)
 	c.flush()
+	if c.life == killed {
+		l.closeKilled(c)
+	}
 	l.requeue(c)
 }

@@ -36,8 +36,29 @@ func (l *loop) close(c *conn) {
 	}
 }
 
+// expel is close for a connection that has done nothing wrong, so it may get the closing notice.
+func (l *loop) expel(c *conn) {
+	if c.getsNotice() {
+		l.closeWithNotice(c)
+	} else {
+		l.close(c)
+	}
+}
+
+// closeKilled ends a connection that is marked as killed.
+func (l *loop) closeKilled(c *conn) {
+	if c.batch != nil && c.asksForNotice() {
+		return // its replies are held back, as for replicas: letGo closes it after them
+	}
+	l.expel(c)
+}
+
 // closeWritten ends a connection whose output is all written.
 func (l *loop) closeWritten(c *conn) {
+	if c.getsNotice() {
+		l.closeWithNotice(c)
+		return
+	}
 	if c.standalone && !l.stopping && !c.awaitsEnd {
 		l.closeStandalone(c)
 		return
@@ -114,4 +135,4 @@ func (c *conn) dropUnsent() {
 const closedAtOnce = 8
 
 // closeAll closes connections, which must already be marked as killed.
-func (l *loop) closeAll(conns []*conn) { l.do(inPieces(conns, closedAtOnce, l.close)) }
+func (l *loop) closeAll(conns []*conn) { l.do(inPieces(conns, closedAtOnce, l.closeKilled)) }

@@ -134,7 +134,7 @@ func (l *loop) lookAfterClients() {
 		case c.subs != nil || c.monitoring || c.follows() || c.waiting || c.batch != nil:
 		case l.now-c.lastUseNs > timeout:
 			l.server.log.Verbose("Closing idle client %d", c.id)
-			l.close(c)
+			l.expel(c)
 		default:
 			l.nextTimeoutNs = min(l.nextTimeoutNs, c.lastUseNs+timeout)
 		}

@@ -97,7 +97,7 @@ func (l *loop) evictOwnClients(limit int64) {
 	maps.DeleteFunc(doomed, func(c *conn, _ struct{}) bool { return c.memoryBytes <= share })
 	l.noteEvicted(doomed)
 	for c := range doomed {
-		l.close(c)
+		l.expel(c)
 	}
 }
 

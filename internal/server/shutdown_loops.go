@@ -121,16 +121,20 @@ func (c *conn) discardInput(b *batch) {
 // closeLast closes the transport of a client whose output is written, while the server ends. Serve
 // waits for it.
 func (s *Server) closeLast(t netio.Transport, lastUseNs int64) {
-	silence := embeddedCloseSilence
-	switch {
-	case s.status().End.AtOnce:
-		silence = 0
-	case s.status().End.Requested:
-		silence = s.stopTimes.closeSilence
-	}
 	if conn, err := t.Release(); err == nil {
-		s.lingering.Close(conn, time.Duration(s.clock.Now()-lastUseNs), silence, s.stopTimes.close)
+		s.lingering.Close(conn, time.Duration(s.clock.Now()-lastUseNs), s.lastSilence(), s.stopTimes.close)
 	}
+}
+
+// lastSilence returns how long a client must have been silent for this stop not to wait for it.
+func (s *Server) lastSilence() time.Duration {
+	switch end := s.status().End; {
+	case end.AtOnce:
+		return 0
+	case end.Requested:
+		return s.stopTimes.closeSilence
+	}
+	return embeddedCloseSilence
 }
 
 // cut ends the server without waiting for any client.

@@ -3,6 +3,7 @@ package linger
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"os"
 	"sync"
@@ -33,7 +34,16 @@ func NewGroup() *Group {
 // Close closes a connection in the background: when the peer has closed it, when all output has left
 // and the peer has sent nothing for silence, or after timeout. The peer has been silent for idle already.
 func (g *Group) Close(conn net.Conn, idle, silence, timeout time.Duration) {
-	heard := time.Now().Add(-idle)
+	g.close(conn, "", time.Now().Add(-idle), silence, timeout)
+}
+
+// CloseAfter is Close for a connection that is first sent some last bytes, behind all its output. The
+// silence counts from now, since even an idle peer may send before those reach it.
+func (g *Group) CloseAfter(conn net.Conn, last string, silence, timeout time.Duration) {
+	g.close(conn, last, time.Now(), silence, timeout)
+}
+
+func (g *Group) close(conn net.Conn, last string, heard time.Time, silence, timeout time.Duration) {
 	layers := layersOf(conn)
 	socket := layers[len(layers)-1]
 	watched := g.Sockets.Watch(socket)
@@ -49,6 +59,9 @@ func (g *Group) Close(conn net.Conn, idle, silence, timeout time.Duration) {
 		defer close(written)
 		if served, is := conn.(servedConn); is {
 			served.WaitWriter()
+		}
+		if last != "" {
+			_, _ = io.WriteString(conn, last) // only a dead connection fails, and the timeout ends a wait
 		}
 		if !closeWrite(layers) {
 			cancel()
