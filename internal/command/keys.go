@@ -31,9 +31,10 @@ func keysWithValues(access Access) Keys { return Keys{First: 1, Last: -1, Step: 
 // keysWithLimits is for keys that are each followed by the four words of a limit.
 func keysWithLimits(access Access) Keys { return Keys{First: 1, Last: -1, Step: 5, Access: access} }
 
-// callers is for keys that are each followed by a limit and a quantity, from the word first on.
+// callers is for keys that are each followed by a limit and a quantity, from the word first on. The last two
+// words are never keys, so an option may follow.
 func callers(first int) Keys {
-	return Keys{First: first, Last: -1, Step: 3, Access: RW | Reads | Updates}
+	return Keys{First: first, Last: -3, Step: 3, Access: RW | Reads | Updates}
 }
 
 // twoKeys is for two keys that are used differently.

@@ -79,3 +79,22 @@ func TestManualsUserOfOneOrganisation(t *testing.T) {
 		CL.CHECK acme2 api 1 => -NOPERM *
 		DEL bob:x => -NOPERM *`)
 }
+
+// TestNoBanIsNoKey: the word needs no permission, and has no hash slot.
+func TestNoBanIsNoKey(t *testing.T) {
+	parallel(t)
+	inFakeTime(t, func(t *testing.T) {
+		s := startCluster(t, 1, 0, policyFileWith(t, "login tries 1/15m log ban 1h", func(c *Config) { c.Shards = 4 }))[0]
+		expectReplies(t, dial(t, s), `
+			COMMAND GETKEYS CL.MCHECK {a}1 login 1 {a}2 login 1 NOBAN => ["{a}1" "{a}2"]
+			COMMAND GETKEYS CL.RESERVE t 1000 {a}1 login 1 NOBAN => ["{a}1"]
+			ACL SETUSER app on nopass ~{a}* +@all => OK
+			AUTH app any => OK
+			CL.MCHECK {a}1 login 1 b login 1 NOBAN => -NOPERM *
+			CL.MCHECK {a}1 login 1 {a}2 login 1 NOBAN => [0 *
+			CL.RESERVE t 1000 {a}1 login 1 NOBAN => [1 *
+			CL.CHECK {a}1 login 1 NOBAN => [1 *
+			CL.CHECK {a}1 login 1 => [1 *
+			CL.CHECK {a}1 login 1 NOBAN => [2 *`)
+	})
+}

@@ -45,7 +45,7 @@ type Call struct {
 	Tally *Tally
 }
 
-// Check answers CL.CHECK id policy quantity [policy quantity ...].
+// Check answers CL.CHECK id policy quantity [policy quantity ...] [NOBAN].
 func (s *Service) Check(call Call, out *resp.Writer) error {
 	c, err := s.prepared(&call, false)
 	if err != nil {
@@ -107,7 +107,7 @@ func (c *Check) decideUsual(v *verdict, siblings engine.SiblingMode) (err error)
 			c.count(l, resultAllowed)
 		} else if c.decisions[i].Limited {
 			c.count(l, resultRefused)
-			v.ban(c.engine, &c.parts[l.part], l)
+			v.ban(c, l)
 		}
 	}
 	return nil
@@ -138,7 +138,7 @@ func (s *Service) carryOut(c *Check, v *verdict) {
 		default:
 			c.count(l, resultRefused)
 			c.carryOut(i)
-			v.ban(c.engine, &c.parts[l.part], l)
+			v.ban(c, l)
 		}
 	}
 }
@@ -215,10 +215,11 @@ func (s *Service) rank(c *Check, suffix ...string) {
 	c.engine.RankRefusal(&key)
 }
 
-// ban bans the identity in a policy if the limit that has refused it says so, unless the call only looks.
-// Of two bans, the longer counts. One that a full server has no room for is cut to a short one, or left out.
-func (v *verdict) ban(e *engine.Engine, p *part, l *chosen) {
-	if l.Ban == 0 || p.quantity == 0 {
+// ban bans the identity in a policy if the limit that has refused it says so, unless the call only looks
+// or says NOBAN. Of two bans, the longer counts. One that a full server has no room for is cut to a short one, or left out.
+func (v *verdict) ban(c *Check, l *chosen) {
+	e, p := c.engine, &c.parts[l.part]
+	if l.Ban == 0 || p.quantity == 0 || c.noBan {
 		return
 	}
 	for _, length := range [...]time.Duration{l.Ban, min(l.Ban, engine.ShortLife)} {

@@ -36,6 +36,7 @@ type Check struct {
 	whole  *Request      // nil unless it is a triple
 	rule   []byte        // of a triple that has one in place of a policy
 	age    time.Duration // of the call that a charge corrects, or noAge
+	noBan  bool          // a refusal starts no ban
 
 	isChosen  bool
 	chosenFor []byte // the stored assignments by which the fields below were chosen
@@ -101,8 +102,12 @@ func (s *Service) Prepare(c *Check, db int, args [][]byte, isCharge bool) error 
 		}
 		c.age, args = time.Duration(millis)*time.Millisecond, args[:4]
 	}
+	c.noBan = false
 	if len(args)%2 != 0 {
-		return errPairs
+		if isCharge || !endsWithNoBan(args) {
+			return errPairs
+		}
+		c.noBan, args = true, args[:len(args)-1]
 	}
 	s.begin(c, s.current.Load(), db, args[1])
 	for pairs := args[2:]; len(pairs) > 0; pairs = pairs[2:] {
@@ -119,6 +124,9 @@ func (s *Service) Prepare(c *Check, db int, args [][]byte, isCharge bool) error 
 	}
 	return nil
 }
+
+// endsWithNoBan is for a call that has one word more than its pairs or triples.
+func endsWithNoBan(args [][]byte) bool { return argv.Is(args[len(args)-1], "NOBAN") }
 
 // parseQuantity reads a quantity, which only in a charge may be negative.
 func parseQuantity(word []byte, isCharge bool) (int64, error) {

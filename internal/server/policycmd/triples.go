@@ -56,8 +56,8 @@ func isRule(limit []byte) bool { return bytes.IndexByte(limit, '/') >= 0 }
 // identity stands for its keys and tickets, so a ticket's first caller is one even beside a rule. A
 // name may come more than once.
 func (verb Verb) Names(args [][]byte, visit func(name []byte, isIdentity bool)) {
-	for i := int(verb); i < len(args); i += tripleWords {
-		isKey := i+1 < len(args) && isRule(args[i+1])
+	for i := int(verb); i+tripleWords <= len(args); i += tripleWords {
+		isKey := isRule(args[i+1])
 		if visit(args[i], !isKey); isKey && i == int(verb) && verb != MCheck {
 			visit(args[i], true)
 		}
@@ -67,6 +67,10 @@ func (verb Verb) Names(args [][]byte, visit func(name []byte, isIdentity bool)) 
 // PrepareTriples is Prepare for a command of triples. It returns the first Check, which stands for all.
 func (s *Service) PrepareTriples(r *Request, db int, args [][]byte, verb Verb) (*Check, error) {
 	triples := args[verb:]
+	noBan := len(triples)%tripleWords == 1 && verb != Settle && endsWithNoBan(args)
+	if noBan {
+		triples = triples[:len(triples)-1]
+	}
 	switch r.verb, r.checks = verb, r.checks[:0]; {
 	case len(triples)%tripleWords != 0:
 		return nil, errTriples
@@ -81,6 +85,7 @@ func (s *Service) PrepareTriples(r *Request, db int, args [][]byte, verb Verb) (
 		if err := s.addTriple(r, file, db, triples); err != nil {
 			return nil, err
 		}
+		r.checks[len(r.checks)-1].noBan = noBan
 	}
 	if verb != MCheck {
 		s.locate(r, args[1])
