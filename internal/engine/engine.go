@@ -33,6 +33,7 @@ type Engine struct {
 	recent    eviction.Recent
 	level     eviction.Level // of the key that is being stored
 	keepsLong bool           // see KeepLongLimits
+	isStopped bool           // see StopAt
 	trial     *Trial         // nil: there is none
 	undone    uint64         // changes of trials, which Stats leaves out
 	now       int64          // Unix ns, the latest time given
@@ -130,7 +131,17 @@ func New(hasher keyspace.Hasher) *Engine {
 }
 
 // Advance tells the engine the time, in Unix nanoseconds. It ignores a time earlier than a previous one.
-func (e *Engine) Advance(now int64) { e.now = max(e.now, now) }
+func (e *Engine) Advance(now int64) {
+	if !e.isStopped {
+		e.now = max(e.now, now)
+	}
+}
+
+// StopAt is Advance, after which only StopAt and Tick move the time. It is for tests of applications.
+func (e *Engine) StopAt(now int64) { e.now, e.isStopped = max(e.now, now), true }
+
+// Tick moves the time by a nanosecond, so that what follows is later than all before.
+func (e *Engine) Tick() { e.now++ }
 
 // Rewind is Advance to an earlier time. The engine must have no key that was written by the later one.
 func (e *Engine) Rewind(now int64) { e.now, e.sweeps = now, [Databases]sweeps{} }

@@ -40,6 +40,7 @@ var debugCommands = []debugCommand{
 	{"rejected-calls", 2, "REJECTED-CALLS", "List and forget the error replies to calls on limits. It needs test-mode.", debugRejectedCalls},
 	{"set-active-expire", 3, "SET-ACTIVE-EXPIRE <0|1>", "Setting it to 0 ends the sweeping for dead keys, setting it to 1 resumes it.", debugSetActiveExpire},
 	{"sleep", 3, "SLEEP <seconds>", "Stop the server for <seconds>. Decimals allowed.", debugSleep},
+	{"stop-clock", 2, "STOP-CLOCK", "Let time pass for limits only by ADVANCE-CLOCK. It needs test-mode.", debugStopClock},
 }
 
 func runDebug(l *loop, c *conn, args [][]byte, w *resp.Writer) {

@@ -1,6 +1,10 @@
 package server
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+	"time"
+)
 
 func TestTestMode(t *testing.T) {
 	parallel(t)
@@ -13,6 +17,7 @@ func TestTestMode(t *testing.T) {
 		}
 		dialogue{
 			{"DEBUG ADVANCE-CLOCK 1", "-" + errNoTestMode},
+			{"DEBUG STOP-CLOCK", "-" + errNoTestMode},
 			{"DEBUG REJECTED-CALLS", "-" + errNoTestMode},
 			{"CONFIG SET test-mode yes", "-ERR *immutable*"},
 		}.run(t, start(false))
@@ -26,7 +31,8 @@ func TestTestMode(t *testing.T) {
 			{"DEBUG ADVANCE-CLOCK 1.5", "-ERR the time must be *"},
 			{"DEBUG ADVANCE-CLOCK 9223372036854775807", "-ERR the time must be *"},
 			{"CONFIG SET appendonly yes", "OK"},
-			{"DEBUG ADVANCE-CLOCK 1", "-ERR the clock advances only *"},
+			{"DEBUG ADVANCE-CLOCK 1", "-ERR the clock advances or stops only *"},
+			{"DEBUG STOP-CLOCK", "-ERR the clock advances or stops only *"},
 
 			{"DEBUG REJECTED-CALLS", "[]"},
 			{"CL.CHECK a apii 1", "-ERR *"},
@@ -34,5 +40,35 @@ func TestTestMode(t *testing.T) {
 			{"DEBUG REJECTED-CALLS", `["ERR *polic*" "*cl.throttle*"]`},
 			{"DEBUG REJECTED-CALLS", "[]"},
 		}.run(t, start(true))
+	})
+}
+
+// TestStopClock: on every shard, time passes for limits only by ADVANCE-CLOCK. The server's own timers go on.
+func TestStopClock(t *testing.T) {
+	parallel(t)
+	inFakeTime(t, func(t *testing.T) {
+		c := dial(t, startRealTimeServer(t, func(c *Config) {
+			c.EnableDebugCommand, c.TestMode, c.AppendOnly, c.Save, c.Shards = debugForLocal, true, false, nil, 4
+		}))
+		expectEach := func(want string) {
+			t.Helper()
+			for key := range 20 {
+				c.expect(fmt.Sprintf("CL.PTHROTTLE %d 0 1 10000", key), want)
+			}
+		}
+		c.expect("DEBUG STOP-CLOCK", "OK")
+		stoppedAt := c.run("TIME")
+		expectEach("[0 1 0 -1 10000]")
+		time.Sleep(time.Hour)
+		c.expect("DEBUG STOP-CLOCK", "OK")
+		c.expect("TIME", stoppedAt)
+		expectEach("[1 1 0 10000 10000]")
+		c.expect("DEBUG ADVANCE-CLOCK 9999", "OK")
+		time.Sleep(time.Hour)
+		expectEach("[1 1 0 1 1]")
+		c.expect("DEBUG ADVANCE-CLOCK 1", "OK")
+		expectEach("[0 1 0 -1 10000]")
+		c.expect("CLIENT PAUSE 1000", "OK")
+		c.expect("PING", "PONG")
 	})
 }

@@ -12,7 +12,7 @@ import (
 
 // timeOfStore answers TIME in seconds and microseconds, by the clock that decides on limits.
 func timeOfStore(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
-	now := l.server.clock.Now()
+	now := l.server.timeOfLimits()
 	w.Array(2)
 	w.BulkString(fmt.Sprint(now / clock.NanosPerSecond))
 	w.BulkString(fmt.Sprint(now % clock.NanosPerSecond / 1000))

@@ -60,6 +60,7 @@ type Server struct {
 	policies *policycmd.Service
 
 	passwords *passwords.Dir // nil without password-dir
+	stoppedNs atomic.Int64   // the time of limits since DEBUG STOP-CLOCK, or 0; set only with all shards
 
 	store       *storage.Store
 	keys        keycmd.Env

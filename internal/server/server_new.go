@@ -83,7 +83,7 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 		return nil, err
 	}
 	s.passwords = passwordDir
-	policies, err := policycmd.New(config.Path(config.PolicyFile), s.shards, log, s.clock.Now)
+	policies, err := policycmd.New(config.Path(config.PolicyFile), s.shards, log, s.timeOfLimits)
 	if err != nil {
 		return nil, err
 	}

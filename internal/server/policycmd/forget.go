@@ -96,7 +96,7 @@ func (s *Service) storeResetTime(e *engine.Engine, prefix *engine.Key, policyNam
 	earlier, _ := e.PeekValue(key)
 	note := limitstate.Record{AtNanos: e.Now(), Triples: make([]limitstate.Triple, 1)}
 	e.StoreVerbatim(key, note.Append(nil), max(expiryMillis, earlier.ExpiryMillis))
-	e.Advance(e.Now() + 1) // so that a reservation later in this batch has a later time
+	e.Tick() // so that a reservation later in this batch has a later time
 }
 
 // resetTime returns the stored time of an identity's last reset in a policy, or 0.
