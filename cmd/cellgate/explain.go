@@ -14,6 +14,7 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/envoy"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/gate"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/service"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/usage"
 )
 
@@ -101,7 +102,7 @@ func explain(args, environ []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	statuses, err := req.Plan(set, config.Store.KeyPrefix, config.Answers.Quota)
+	statuses, err := req.Plan(set, service.Options(config))
 	if err != nil {
 		return err
 	}
@@ -113,7 +114,9 @@ func explain(args, environ []string, out io.Writer) error {
 		if err := describe(out, &req.Descriptors[i], &statuses[i], reader); err != nil {
 			return err
 		}
-		if i >= len(req.Descriptors)-req.Possible {
+		if req.Descriptors[i].LacksHeader() {
+			fmt.Fprintln(out, "  note   a header is missing, so the request counts by its address")
+		} else if i >= len(req.Descriptors)-req.Possible {
 			fmt.Fprintln(out, "  note   it applies because an application may read the request in this way")
 		}
 	}
@@ -178,8 +181,8 @@ func (e *explainFlags) httpRequest(set *rules.Set, out io.Writer) (gate.CheckReq
 
 // describe writes what applies to a descriptor and, unless reader is nil, its usage.
 func describe(out io.Writer, d *gate.Descriptor, s *gate.Status, reader *usageReader) error {
-	entries := make([]string, len(d.Entries))
-	for i, e := range d.Entries {
+	entries := make([]string, len(s.Entries))
+	for i, e := range s.Entries {
 		entries[i] = quoted(e.Key) + "=" + quoted(e.Value)
 	}
 	fmt.Fprintln(out, strings.Join(entries, ","))

@@ -73,7 +73,7 @@ staff=1
   rule   api.ip at r.yaml:8
   mode   shadow: it counts, and never refuses
   limit  ip: 5 per 1h, window
-  key    gate:{api:ip=2001:db8::/64}:w/1h
+  key    gate:shadow:{api:ip=2001:db8::/64}:w/1h
 `, ""},
 		{`explain --rules r.yaml --json {"domain":"api","descriptors":[{"entries":[{"key":"k"}],"hitsAddend":7,"limit":{"unit":"DAY","requestsPerUnit":9}}]}`, "", `k=""
   rule   the descriptor's own limit
@@ -92,7 +92,7 @@ staff=1
   rule   api.ip at r.yaml:8
   mode   shadow: it counts, and never refuses
   limit  ip: 5 per 1h, window
-  key    gate:{api:ip=203.0.113.7}:w/1h
+  key    gate:shadow:{api:ip=203.0.113.7}:w/1h
   note   it applies because an application may read the request in this way
 `, ""},
 		{"explain --rules r.yaml --url /", "", "No descriptor of the check section applies, so the request passes.\n", ""},

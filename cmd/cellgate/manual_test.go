@@ -9,7 +9,7 @@ import (
 
 func TestRulesInTheManual(t *testing.T) {
 	for name, validated := range map[string]string{
-		"reference/cellgate-rules.md": "ok: 11 rules in 6 domains\n",
+		"reference/cellgate-rules.md": "ok: 13 rules in 7 domains\n",
 		"start/proxy.md":              "ok: 1 rule in 1 domain\n",
 	} {
 		t.Run(name, func(t *testing.T) { checkExamples(t, name, validated) })

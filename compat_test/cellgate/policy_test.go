@@ -45,11 +45,11 @@ descriptors:
   - {key: watched, metadata: {cellserver: {policy: watched}}}
 check:
   descriptors:
-    - {entries: [{key: user, header: X-User}], cost: header}
-    - entries: [{key: org, header: X-Org}]
-    - entries: [{key: export, header: X-Export}]
-    - {entries: [{key: tokens, header: X-Tokens}], cost: response}
-    - entries: [{key: login, header: X-Login}]
+    - {when: {headers: {X-User: "*"}}, entries: [{key: user, header: X-User}], cost: header}
+    - {when: {headers: {X-Org: "*"}}, entries: [{key: org, header: X-Org}]}
+    - {when: {headers: {X-Export: "*"}}, entries: [{key: export, header: X-Export}]}
+    - {when: {headers: {X-Tokens: "*"}}, entries: [{key: tokens, header: X-Tokens}], cost: response}
+    - {when: {headers: {X-Login: "*"}}, entries: [{key: login, header: X-Login}]}
 `
 
 // startPolicyGate returns a store, a cellgate whose user has only the documented rights, and the flags

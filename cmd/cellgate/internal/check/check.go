@@ -3,6 +3,7 @@ package check
 import (
 	"net/http"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -75,12 +76,20 @@ func (h *Handler) request(w http.ResponseWriter, r *http.Request, cost func() ui
 		http.Error(w, err.Error(), http.StatusNotFound)
 		return req, false
 	}
-	forwarded := h.read(r, domain.Check.Needs)
+	described := h.describe(r)
+	forwarded := h.forwarded(r, &described)
 	if path, _, _ := strings.Cut(forwarded.URI, "?"); len(path) > maxPathBytes && domain.Check.Needs["path"] {
 		http.Error(w, "the path is too long", http.StatusRequestURITooLong)
 		return req, false
 	}
-	return Request(domain, &forwarded, cost), true
+	req = Request(domain, &forwarded, cost)
+	needs := domain.Check.Needs
+	needsAddress := needs["address"] || slices.ContainsFunc(req.Descriptors, func(d gate.Descriptor) bool { return d.LacksHeader() })
+	h.reportMissing(&described, needs, needsAddress)
+	if needsAddress && len(described.hops) > 0 {
+		h.checkClient(forwarded.Address, r.RemoteAddr)
+	}
+	return req, true
 }
 
 // Request returns the descriptors that a domain's check section makes of an HTTP request. It calls
@@ -93,7 +102,7 @@ func Request(domain *rules.Domain, forwarded *rules.HTTPRequest, cost func() uin
 		asked bool
 	)
 	for _, made := range append(certain, possible...) {
-		d := gate.Descriptor{Entries: made.Entries, OwnHits: true, Hits: made.Cost.Hits, Known: gate.Beforehand}
+		d := gate.Descriptor{Entries: made.Entries, Origins: made.Origins, OwnHits: true, Hits: made.Cost.Hits, Known: gate.Beforehand}
 		switch made.Cost.From {
 		case rules.CostOfHeader:
 			if !asked {

@@ -4,12 +4,15 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
+	"net/textproto"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/gate"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/gatetest"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/settings"
 )
 
@@ -159,4 +162,90 @@ check: {descriptors: [{entries: [{key: path, from: path}]}]}`)
 			t.Errorf("got %q", got)
 		}
 	})
+}
+
+const headerRules = `
+domain: site
+descriptors:
+  - {key: ip, rate_limit: {name: basic, rule: 2/1h}}
+  - {key: key, rate_limit: {rule: 1/1h}}
+  - {key: key, value: none, rate_limit: {rule: 1/1h}}
+  - {key: paid, rate_limit: {rule: 9/1h, replaces: [{name: basic}]}}
+  - {key: staff, rate_limit: {unlimited: true}}
+  - {key: plan, descriptors: [{key: key, metadata: {cellserver: {policy: api, plan_from: plan}}}]}
+check:
+  descriptors:
+    - {when: {path: /key}, entries: [{key: key, header: X-Api-Key}]}
+    - {when: {path: /hashed}, entries: [{key: key, header: X-Api-Key, hash: true}]}
+    - {when: {path: /default}, entries: [{key: key, header: X-Api-Key, default: none}]}
+    - {when: {path: /optional, headers: {X-Api-Key: "*"}}, entries: [{key: key, header: X-Api-Key}]}
+    - {when: {path: /paid}, entries: [{key: ip, from: address}]}
+    - {when: {path: /paid}, entries: [{key: paid, header: X-Paid}]}
+    - {when: {path: /real}, entries: [{key: ip, header: X-Real-IP}]}
+    - {when: {path: /host}, entries: [{key: ip, from: address, ipv6_bits: 128}]}
+    - {when: {path: /plan}, entries: [{key: plan, header: X-Plan}, {key: key, header: X-Api-Key}]}
+    - entries: [{key: staff, header: X-Staff}]
+`
+
+func TestWhatAHeaderCountsAs(t *testing.T) {
+	const hash = "ungWv48Bz-pBQUDeXa4iI7AD" // of abc
+	set := gatetest.New(t, gate.Config{}, headerRules).Rules()
+	for _, c := range []struct{ path, header, value, want string }{
+		{"/key", "X-Api-Key", "abc", "site.key {site:key=" + hash + "}:1/1h"},
+		{"/hashed", "X-Api-Key", "abc", "site.key {site:key=" + hash + "}:1/1h"},
+		{"/key", "X-Api-Key", "", "site.key {site:key=2001:db8::/64}:1/1h"},
+		{"/default", "X-Other", "", "site.key_none {site:key=none}:1/1h"},
+		{"/optional", "X-Other", "", ""},
+		{"/real", "X-Real-Ip", "2001:db8:1::7", "site.ip {site:ip=2001:db8:1::/64}:2/1h"},
+		{"/host", "X-Other", "", "site.ip {site:ip=2001:db8::1}:2/1h"},
+		{"/plan", "X-Api-Key", "abc", hash + " on "},
+		{"/plan", "X-Plan", "pro", "2001:db8::/64 on pro"},
+	} {
+		sent := rules.HTTPRequest{URI: c.path, Address: netip.MustParseAddr("2001:db8::1"), Header: textproto.MIMEHeader{c.header: {c.value}}}
+		req, got := Request(set.Domain("site"), &sent, nil), ""
+		if len(req.Descriptors) > 0 {
+			statuses, err := req.Plan(set, gate.Options{})
+			if err != nil || len(statuses) != 1 {
+				t.Fatalf("%v: got %+v, %v", c, statuses, err)
+			}
+			if s := statuses[0]; s.Call != nil {
+				got = s.Call.ID + " on " + s.Call.Policy.Plan
+			} else {
+				got = s.Rule.Path + " " + s.Uses[0].Key
+			}
+		}
+		if got != c.want {
+			t.Errorf("%s with %s: %s: got %q, want %q", c.path, c.header, c.value, got, c.want)
+		}
+	}
+}
+
+func TestMissingHeaderCountsByAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, gate.Config{})
+		f.gate.Load(t, headerRules)
+		f.want(t, 200, "/check", get("203.0.113.1", "/key")...)
+		f.want(t, 200, "/check", get("203.0.113.2", "/key")...)
+		f.want(t, 429, "/check", get("203.0.113.1", "/key")...)
+
+		// The rule for a header that is missing replaces no other.
+		for _, status := range []int{200, 200, 429} {
+			f.want(t, status, "/check", get("203.0.113.1", "/paid")...)
+		}
+		f.want(t, 200, "/check", append(get("203.0.113.1", "/paid"), "X-Paid", "ada")...)
+	})
+}
+
+func TestAddressIsNeededOnlyInPlaceOfAHeader(t *testing.T) {
+	f := newFixture(t, gate.Config{})
+	f.gate.Load(t, `
+domain: site
+descriptors: [{key: user, rate_limit: {rule: 9/1h}}]
+check: {descriptors: [{entries: [{key: user, header: X-User}]}]}`)
+	if f.want(t, 200, "/check", "X-User", "ada"); f.log.Len() > 0 {
+		t.Errorf("with the header, the log has %q", f.log)
+	}
+	if f.want(t, 200, "/check"); !strings.Contains(f.log.String(), "X-Forwarded-For") {
+		t.Errorf("without the header or an address, the log has %q", f.log)
+	}
 }

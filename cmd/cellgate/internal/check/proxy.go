@@ -12,55 +12,64 @@ import (
 	"github.com/cellserver/cellserver/internal/rule/caller"
 )
 
-// read returns what the proxy says about a request, and reports what the rules need and do not get.
-// It reads only the headers that the settings name, since a client can send any other. The check's own
-// method, host and peer stand in for those that are missing.
-func (h *Handler) read(r *http.Request, needs map[string]bool) rules.HTTPRequest {
+// A description is what the proxy has said about a request. A part that it has not sent is empty.
+type description struct {
+	method, host, uri string
+	hops              []string
+}
+
+// describe reads only the headers that the settings name, since a client can send any other.
+func (h *Handler) describe(r *http.Request) description {
 	names := &h.Headers
-	method, host, uri := r.Header.Get(names.Method), r.Header.Get(names.Host), r.Header.Get(names.URI)
+	d := description{r.Header.Get(names.Method), r.Header.Get(names.Host), r.Header.Get(names.URI), r.Header[names.Address]}
 	switch {
 	case names.URL != "":
-		host, uri = SplitURL(r.Header.Get(names.URL))
+		d.host, d.uri = SplitURL(r.Header.Get(names.URL))
 	case names.Host == "Host": // which net/http takes out of the header
-		host = r.Host
+		d.host = r.Host
 	}
-	hops := r.Header[names.Address]
 	if names.Address == "Forwarded" {
-		hops = caller.ForwardedFor(hops)
+		d.hops = caller.ForwardedFor(d.hops)
 	}
+	return d
+}
 
+// forwarded returns the request that is described. The check's own method, host and peer stand in for
+// those that are missing.
+func (h *Handler) forwarded(r *http.Request, d *description) rules.HTTPRequest {
+	addresses := caller.Addresses{TrustedProxies: h.TrustedProxies}
+	return rules.HTTPRequest{
+		Method: cmp.Or(d.method, r.Method), Host: cmp.Or(d.host, r.Host), URI: d.uri,
+		Address: addresses.Client(nil, r.RemoteAddr, d.hops), Header: textproto.MIMEHeader(r.Header),
+	}
+}
+
+// reportMissing reports the parts that the rules need, and that the proxy has not sent.
+func (h *Handler) reportMissing(d *description, needs map[string]bool, needsAddress bool) {
+	names := &h.Headers
 	var missing []string
 	for _, p := range [...]struct {
 		part, header string
-		absent       bool
+		isMissing    bool
 	}{
-		{"method", names.Method, method == ""},
-		{"host", cmp.Or(names.URL, names.Host), host == ""},
-		{"path", cmp.Or(names.URL, names.URI), uri == ""},
-		{"address", names.Address, len(hops) == 0},
+		{"method", names.Method, d.method == "" && needs["method"]},
+		{"host", cmp.Or(names.URL, names.Host), d.host == "" && needs["host"]},
+		{"path", cmp.Or(names.URL, names.URI), d.uri == "" && needs["path"]},
+		{"address", names.Address, len(d.hops) == 0 && needsAddress},
 	} {
-		if p.absent && needs[p.part] {
+		if p.isMissing {
 			missing = append(missing, cmp.Or(p.header, "one for the "+p.part))
 		}
 	}
 	if missing != nil {
 		h.Gate.Report(metrics.MissingHeader, strings.Join(missing, ", "))
 	}
-
-	addresses := caller.Addresses{TrustedProxies: h.TrustedProxies}
-	client := addresses.Client(nil, r.RemoteAddr, hops)
-	if needs["address"] && len(hops) > 0 {
-		h.checkClient(client, addresses, r.RemoteAddr)
-	}
-	return rules.HTTPRequest{
-		Method: cmp.Or(method, r.Method), Host: cmp.Or(host, r.Host), URI: uri,
-		Address: client, Header: textproto.MIMEHeader(r.Header),
-	}
 }
 
 // checkClient reports a client that is probably a proxy, all of whose own clients then count as one. One
 // on loopback is, even if it is not trusted: it is mostly a second hop on the proxy's host.
-func (h *Handler) checkClient(client netip.Addr, addresses caller.Addresses, remote string) {
+func (h *Handler) checkClient(client netip.Addr, remote string) {
+	addresses := caller.Addresses{TrustedProxies: h.TrustedProxies}
 	switch peer := addresses.Client(nil, remote, nil); {
 	case !addresses.Trusts(peer):
 		h.Gate.Report(metrics.UntrustedProxy, peer.String())

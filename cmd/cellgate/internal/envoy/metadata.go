@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/gate"
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
 )
 
 // dynamicMetadata describes the request, and has the metadata of the rules that it passes.
@@ -16,7 +17,7 @@ func dynamicMetadata(req *gate.Request, result *gate.Result) *structpb.Struct {
 	var passed map[string]any
 	for i := range req.Descriptors {
 		d, s := &req.Descriptors[i], &result.Statuses[i]
-		descriptors[i] = describe(d)
+		descriptors[i] = describe(d, s.Entries)
 		if (len(s.Uses) > 0 || s.Call != nil) && d.Override == nil && s.Verdict() == gate.Allowed {
 			passed = merged(passed, s.Rule.Metadata)
 		}
@@ -32,9 +33,10 @@ func dynamicMetadata(req *gate.Request, result *gate.Result) *structpb.Struct {
 	return metadata
 }
 
-func describe(d *gate.Descriptor) map[string]any {
-	entries := make([]any, len(d.Entries))
-	for i, e := range d.Entries {
+// describe takes the stored entries, since Envoy may write the metadata to its access log.
+func describe(d *gate.Descriptor, stored []rules.Entry) map[string]any {
+	entries := make([]any, len(stored))
+	for i, e := range stored {
 		entries[i] = validText(e.Key + "=" + e.Value)
 	}
 	fields := map[string]any{"entries": entries}

@@ -18,8 +18,8 @@ type batch struct {
 	statuses []*Status
 	refused  bool // a limit of 0 refuses it, so the store need not be asked for tokens
 
-	deadline time.Time // as in Request
-	undoable bool      // a later call may refuse the request
+	ctx      *proxyContext
+	undoable bool // a later call may refuse the request
 
 	counters []counter
 	taken    []takenCall
@@ -114,10 +114,10 @@ func (b *batch) decide(l *limiter.Limiter, counters []counter, onlyRead bool, un
 				all[i] = c.scaled(false)
 			}
 		}
-		d = l.Decide(undo.With(proxyContext{context.Background(), b.deadline}, undoFunc), "", all...)
+		d = l.Decide(undo.With(b.ctx, undoFunc), "", all...)
 	} else {
 		var buffer [4]limiter.Limit
-		d = l.Allow(context.Background(), appendLimits(buffer[:0], counters, onlyRead)...)
+		d = l.Allow(b.ctx, appendLimits(buffer[:0], counters, onlyRead)...)
 	}
 	b.err = cmp.Or(b.err, d.Err)
 	statuses := d.Limits
@@ -133,14 +133,14 @@ func (b *batch) decide(l *limiter.Limiter, counters []counter, onlyRead bool, un
 	return d
 }
 
-// A proxyContext tells the Limiter when the proxy stops waiting, which shortens the timeout of policies.
+// A proxyContext tells the Limiter when the proxy stops waiting, which shortens its default timeout.
 // It never ends: the proxy then lets the request pass, which must count.
 type proxyContext struct {
 	context.Context
 	deadline time.Time
 }
 
-func (c proxyContext) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
+func (c *proxyContext) Deadline() (time.Time, bool) { return c.deadline, !c.deadline.IsZero() }
 
 // giveBack undoes take.
 func (b *batch) giveBack() {
@@ -172,7 +172,7 @@ func (b *batch) transfer(l *limiter.Limiter, charge Charge) {
 	var policies sync.WaitGroup
 	for _, c := range b.counters {
 		if c.isPolicy() {
-			policies.Go(func() { c.named.transfer(proxyContext{context.Background(), b.deadline}, l, charge) })
+			policies.Go(func() { c.named.transfer(b.ctx, l, charge) })
 		}
 	}
 	send := l.Debit
@@ -180,7 +180,7 @@ func (b *batch) transfer(l *limiter.Limiter, charge Charge) {
 		send = l.Credit
 	}
 	for counters := range slices.Chunk(slices.DeleteFunc(slices.Clone(b.counters), counter.isPolicy), engine.MaxLimits) {
-		d := send(context.Background(), appendLimits(nil, counters, false)...)
+		d := send(b.ctx, appendLimits(nil, counters, false)...)
 		b.err = cmp.Or(b.err, d.Err)
 		for i := range counters {
 			if s := &d.Limits[i]; charge == Credit {

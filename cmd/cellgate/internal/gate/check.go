@@ -16,25 +16,25 @@ var ErrAge = errors.New("only a rule that names a policy takes an age; nothing w
 type CheckRequest struct {
 	Request
 
-	// Possible is how many descriptors, at the end, apply in only some readings. A client can bring
-	// them about by its spelling, so they limit but lift nothing: they replace no rule, and are not in
+	// Possible is how many descriptors, at the end, apply in only some readings or lack a header. A
+	// client can bring them about, so they limit but lift nothing: they replace no rule, and are not in
 	// quota mode.
 	Possible int
 }
 
 // Plan is like the function of that name.
-func (c *CheckRequest) Plan(set *rules.Set, prefix string, allQuota bool) ([]Status, error) {
-	statuses, err := c.planReadings(set, prefix, allQuota)
+func (c *CheckRequest) Plan(set *rules.Set, options Options) ([]Status, error) {
+	statuses, err := c.planReadings(set, options)
 	nameOwners(statuses)
 	return statuses, err
 }
 
-func (c *CheckRequest) planReadings(set *rules.Set, prefix string, allQuota bool) (statuses []Status, err error) {
+func (c *CheckRequest) planReadings(set *rules.Set, options Options) (statuses []Status, err error) {
 	if c.Possible == 0 {
-		return Plan(set, prefix, allQuota, &c.Request)
+		return Plan(set, options, &c.Request)
 	}
 	plan := func(descriptors []Descriptor) ([]Status, error) {
-		return Plan(set, prefix, allQuota, &Request{Domain: c.Domain, Descriptors: descriptors, Hits: c.Hits})
+		return Plan(set, options, &Request{Domain: c.Domain, Descriptors: descriptors, Hits: c.Hits})
 	}
 	certain := len(c.Descriptors) - c.Possible
 	if certain > 0 {

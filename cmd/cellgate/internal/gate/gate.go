@@ -21,13 +21,11 @@ var ErrNoRules = errors.New("no rules are loaded yet")
 
 // Config configures a Gate.
 type Config struct {
-	Limiter   *limiter.Limiter
-	Metrics   *metrics.Metrics
-	Log       *slog.Logger
-	Refusals  *RefusalLog // optional
-	KeyPrefix string
-	Shadow    bool // no request is refused
-	Quota     bool // every rule is in quota mode
+	Limiter  *limiter.Limiter
+	Metrics  *metrics.Metrics
+	Log      *slog.Logger
+	Refusals *RefusalLog // optional
+	Options
 }
 
 // A Gate applies rules to requests. It is safe for concurrent use.
@@ -64,7 +62,7 @@ func (g *Gate) DecideCheck(check *CheckRequest) (Result, error) {
 	g.apply(check, &result)
 	m := g.config.Metrics
 	if result.Verdict = result.verdict(); result.Verdict != Allowed && g.config.Refusals != nil {
-		g.config.Refusals.add(&check.Request, &result)
+		g.config.Refusals.add(&result)
 	}
 	if result.Verdict != Allowed && g.config.Shadow {
 		result.Verdict = Allowed
@@ -81,7 +79,7 @@ func (g *Gate) plan(check *CheckRequest) (Result, error) {
 		m.BadRequests.Inc()
 		return Result{}, ErrNoRules
 	}
-	statuses, err := check.Plan(set, g.config.KeyPrefix, g.config.Quota)
+	statuses, err := check.Plan(set, g.config.Options)
 	if err != nil {
 		m.BadRequests.Inc()
 		return Result{}, err
@@ -112,8 +110,9 @@ func (g *Gate) charge(r *Result, deadline time.Time) error {
 	// Without a rule in quota mode, shadow rules are charged last, when nothing can refuse any more.
 	hasQuota := slices.ContainsFunc(r.Statuses, func(s Status) bool { return s.Quota })
 	l, ordinary := g.config.Limiter, &byCharge[Take]
+	ctx := &proxyContext{context.Background(), deadline}
 	for i := range byCharge {
-		byCharge[i].deadline = deadline
+		byCharge[i].ctx = ctx
 	}
 	for i := range r.Statuses {
 		switch s := &r.Statuses[i]; {
@@ -121,7 +120,7 @@ func (g *Gate) charge(r *Result, deadline time.Time) error {
 		case s.Charge == Take && (s.Shadow || s.Quota):
 			quotaFirst = quotaFirst || s.Quota && len(ordinary.statuses) == 0
 			ordinary.undoable = ordinary.undoable || s.Quota && !quotaFirst
-			apart = append(apart, batch{undoable: hasQuota})
+			apart = append(apart, batch{ctx: ctx, undoable: hasQuota})
 			apart[len(apart)-1].add(s)
 		default:
 			byCharge[s.Charge].add(s)
@@ -144,7 +143,7 @@ func (g *Gate) charge(r *Result, deadline time.Time) error {
 	}
 	var err error
 	if len(apart) > 0 && r.verdict() == Allowed {
-		err = countBeyondLimits(l, apart)
+		err = countBeyondLimits(ctx, l, apart)
 	}
 	for i := range byCharge {
 		g.reportUnknownPolicies(&byCharge[i])
@@ -178,7 +177,7 @@ func takeEach(l *limiter.Limiter, batches []batch, refused bool) {
 // countBeyondLimits charges the fixed windows of the shadow rules that would have refused a request, so
 // that they count all that passed, as those of a policy do. It leaves out a window with a lease, whose
 // purpose is to spare the store a call for each request.
-func countBeyondLimits(l *limiter.Limiter, apart []batch) (err error) {
+func countBeyondLimits(ctx context.Context, l *limiter.Limiter, apart []batch) (err error) {
 	var over batch
 	for i := range apart {
 		if b := &apart[i]; b.statuses[0].Shadow && len(b.taken) == 0 && b.err == nil {
@@ -193,7 +192,7 @@ func countBeyondLimits(l *limiter.Limiter, apart []batch) (err error) {
 		return c.limit.Algorithm != limiter.Window || c.limit.Lease || c.limit.Cost == 0
 	})
 	for counters := range slices.Chunk(windows, engine.MaxLimits) {
-		err = cmp.Or(err, l.Debit(context.Background(), appendLimits(nil, counters, false)...).Err)
+		err = cmp.Or(err, l.Debit(ctx, appendLimits(nil, counters, false)...).Err)
 	}
 	return err
 }
@@ -214,11 +213,11 @@ func (g *Gate) count(req *Request, r *Result) {
 		}
 		switch {
 		case d.Override == nil:
-			h.Path, h.Name = s.Rule.Path, s.Rule.MetricName(req.Domain, d.Entries)
+			h.Path, h.Name = s.Rule.Path, s.Rule.MetricName(req.Domain, s.Entries)
 		case s.Rule != nil:
-			h.Path, h.Name = s.Rule.Path, rules.OverrideMetricName(req.Domain, d.Entries)
+			h.Path, h.Name = s.Rule.Path, rules.OverrideMetricName(req.Domain, s.Entries)
 		default:
-			h.Path, h.Name = metrics.WithoutRule(req.Domain), rules.OverrideMetricName(req.Domain, d.Entries)
+			h.Path, h.Name = metrics.WithoutRule(req.Domain), rules.OverrideMetricName(req.Domain, s.Entries)
 		}
 		g.config.Metrics.Count(h)
 	}

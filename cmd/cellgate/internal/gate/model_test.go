@@ -65,7 +65,9 @@ func (used model) allows(req *gate.Request) bool {
 
 func TestAgainstPlainCounters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, random, used := gatetest.New(t, gate.Config{}, shop), rand.New(rand.NewPCG(5, 6)), model{}
+		l := gatetest.NewLimiter(t, "")
+		shadow := gatetest.New(t, gate.Config{Limiter: l, Shadow: true}, shop)
+		g, random, used := gatetest.New(t, gate.Config{Limiter: l}, shop), rand.New(rand.NewPCG(5, 6)), model{}
 		keys := []string{"two", "five", "five", "five", "five", "trial", "model", "model", "banned"}
 		verdicts := map[bool]int{}
 		for step := range 2000 {
@@ -93,7 +95,11 @@ func TestAgainstPlainCounters(t *testing.T) {
 				look := &gate.Request{Domain: "shop", Descriptors: []gate.Descriptor{
 					{Entries: d.Entries, OwnHits: true, Override: &gate.Override{Count: 1000, Unit: "HOUR"}},
 				}}
-				if seen, _ := g.Decide(look); 1000-seen.Statuses[0].Uses[0].Remaining != used[e] {
+				reader := g
+				if e.Key == "trial" {
+					reader = shadow // only that sees the keys of a rule in shadow mode
+				}
+				if seen, _ := reader.Decide(look); 1000-seen.Statuses[0].Uses[0].Remaining != used[e] {
 					t.Fatalf("step %d, %v: %v has %s, want %d used", step, words, e, summary(seen), used[e])
 				}
 			}

@@ -26,7 +26,8 @@ const HTTPProxyTimeout = 100 * time.Millisecond
 
 // A Descriptor is a list of entries that may meet a rule.
 type Descriptor struct {
-	Entries  []rules.Entry
+	Entries  []rules.Entry  // as they are sent, so they may hold credentials: show those of its Status
+	Origins  []rules.Origin // nil unless a check section has made the entries
 	Override *Override
 
 	// If OwnHits is set, Hits replaces those of the request. 0 then only looks at the limit.
@@ -35,6 +36,9 @@ type Descriptor struct {
 	Negative bool // the hits are given back
 	Known    Known
 }
+
+// LacksHeader reports whether the client's address stands in for a header in one of the entries.
+func (d *Descriptor) LacksHeader() bool { return slices.Contains(d.Origins, rules.Missing) }
 
 // Known says when a descriptor's own hits are known, and so whether they may overdraw a limit.
 type Known uint8
@@ -67,6 +71,9 @@ type Status struct {
 	// Rule is the one that the descriptor has met, if any. With an Override, only its failure mode
 	// and Overdraw apply.
 	Rule *rules.Rule
+
+	// Entries are the descriptor's, as they may be stored and shown.
+	Entries []rules.Entry
 
 	// Uses has each limit that applies. It is empty if no rule does, or if that is one of these:
 	Uses                []Use
@@ -104,8 +111,19 @@ type Use struct {
 	ResetAfter time.Duration
 }
 
-// Plan returns the status of each descriptor before anything is counted. prefix begins the keys.
-func Plan(set *rules.Set, prefix string, allQuota bool, req *Request) ([]Status, error) {
+// Options are the settings that bear on how each request is counted.
+type Options struct {
+	KeyPrefix string
+	Shadow    bool // no request is refused
+	Quota     bool // every rule is in quota mode
+}
+
+// shadowPrefix begins the identities and, after the KeyPrefix, the keys of all that is in shadow mode. So
+// that changes no usage by which others are refused, and gets nobody banned.
+const shadowPrefix = "shadow:"
+
+// Plan returns the status of each descriptor before anything is counted.
+func Plan(set *rules.Set, options Options, req *Request) ([]Status, error) {
 	switch {
 	case req.Domain == "":
 		return nil, errors.New("the request has no domain")
@@ -132,7 +150,7 @@ func Plan(set *rules.Set, prefix string, allQuota bool, req *Request) ([]Status,
 	uses := make([]Use, 0, len(statuses))
 	for i := range statuses {
 		s, d := &statuses[i], &req.Descriptors[i]
-		s.Quota = allQuota
+		s.Entries, s.Quota = set.Stored(d.Entries, d.Origins, s.Rule), options.Quota
 		var limits []rules.Limit
 		rule := s.Rule
 		switch {
@@ -149,9 +167,12 @@ func Plan(set *rules.Set, prefix string, allQuota bool, req *Request) ([]Status,
 			s.Replaced = true
 		case rule.Named != nil:
 			s.Call, s.Quota = new(PolicyCall), false
-			s.Call.ID, s.Call.Policy = rule.Call(d.Entries)
+			s.Call.ID, s.Call.Policy = rule.Call(s.Entries, d.Origins)
+			if options.Shadow {
+				s.Call.ID = shadowPrefix + s.Call.ID
+			}
 		default:
-			limits, s.Shadow, s.Quota = rule.Limits, rule.Shadow, allQuota || rule.Quota
+			limits, s.Shadow, s.Quota = rule.Limits, rule.Shadow, options.Quota || rule.Quota
 		}
 
 		hits := int64(max(req.Hits, 1))
@@ -168,7 +189,11 @@ func Plan(set *rules.Set, prefix string, allQuota bool, req *Request) ([]Status,
 		}
 		for j := range limits {
 			var buffer [256]byte
-			key := rules.AppendKey(append(buffer[:0], prefix...), req.Domain, d.Entries, rule, &limits[j])
+			key := append(buffer[:0], options.KeyPrefix...)
+			if options.Shadow || s.Shadow {
+				key = append(key, shadowPrefix...)
+			}
+			key = rules.AppendKey(key, req.Domain, s.Entries, rule, &limits[j])
 			uses = append(uses, Use{Limit: &limits[j], Key: string(key), Hits: hits})
 		}
 		if s.Call != nil {
@@ -190,7 +215,7 @@ func overrideOf(set *rules.Set, domain string, d *Descriptor, rule *rules.Rule) 
 		return lim, err
 	}
 	if rule != nil && rule.Named != nil {
-		_, policy := rule.Call(d.Entries)
+		_, policy := rule.Call(d.Entries, d.Origins)
 		lim.Name, lim.OnFailure = policy.Name, policy.OnFailure
 	} else if rule != nil && !rule.Unlimited {
 		lim.Name, lim.OnFailure = rule.Limits[0].Name, rule.Limits[0].OnFailure

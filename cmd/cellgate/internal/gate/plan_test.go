@@ -32,7 +32,7 @@ descriptors:
 		"no rule": limiter.FailClosed, "local": limiter.FailLocal, "open": limiter.FailOpen,
 	} {
 		entries := []rules.Entry{{Key: key, Value: "v"}}
-		statuses, err := gate.Plan(set, "", false, &gate.Request{Domain: "d", Descriptors: []gate.Descriptor{
+		statuses, err := gate.Plan(set, gate.Options{}, &gate.Request{Domain: "d", Descriptors: []gate.Descriptor{
 			{Entries: entries}, {Entries: entries, Override: &gate.Override{Count: 1, Unit: "DAY"}},
 		}})
 		if err != nil || len(statuses[1].Uses) != 1 {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
 )
 
 const (
@@ -26,7 +28,7 @@ type RefusalLog struct {
 }
 
 // add logs the limit that has refused a request.
-func (l *RefusalLog) add(req *Request, r *Result) {
+func (l *RefusalLog) add(r *Result) {
 	if !l.admit() {
 		return
 	}
@@ -36,7 +38,7 @@ func (l *RefusalLog) add(req *Request, r *Result) {
 		attributes[1] = rule.Path
 	}
 	if l.Values {
-		attributes = append(attributes, "descriptor", descriptorText(&req.Descriptors[i]))
+		attributes = append(attributes, "descriptor", descriptorText(r.Statuses[i].Entries))
 	}
 	reason := "over_limit"
 	if u.Blocked {
@@ -83,10 +85,10 @@ func (l *RefusalLog) write(message string, attributes ...any) {
 	_ = l.Handler.Handle(context.Background(), record) // a log that fails has nowhere to say so
 }
 
-// descriptorText returns a descriptor as cellgate explain takes it.
-func descriptorText(d *Descriptor) string {
+// descriptorText returns entries in the notation of cellgate explain.
+func descriptorText(entries []rules.Entry) string {
 	var text strings.Builder
-	for _, e := range d.Entries {
+	for _, e := range entries {
 		for _, part := range [...]string{",", e.Key, "=", e.Value} {
 			if room := 1 + maxDescriptorBytes - text.Len(); len(part) > room {
 				return (text.String() + part[:room] + "...")[1:]

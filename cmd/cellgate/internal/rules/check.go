@@ -40,7 +40,8 @@ type mapping struct {
 
 // A Descriptor is what a mapping makes of a request.
 type Descriptor struct {
-	Entries []Entry
+	Entries []Entry  // as they are sent
+	Origins []Origin // of each entry
 	Cost    Cost
 }
 
@@ -48,8 +49,7 @@ type Descriptor struct {
 type entrySource struct {
 	part
 	key, value         string
-	fallback           string // for an absent header; without one, there is no descriptor
-	hash               bool
+	fallback           string // for an absent header; without one, the client's address stands in
 	ipv4Bits, ipv6Bits int64
 }
 
@@ -58,7 +58,8 @@ func (c *CheckSection) Exempts(addr netip.Addr) bool { return c.exempt.contain(a
 
 // Descriptors returns the descriptors that the domain's check section makes of a request, at most
 // MaxDescriptors. The certain ones apply however the application reads the request. The possible ones
-// apply in some reading, and none of them repeats the counter and cost of another descriptor.
+// apply in some reading, or have a Missing value, which a client can bring about too. None of them repeats
+// the counter and cost of another descriptor.
 func (d *Domain) Descriptors(sent *HTTPRequest) (certain, possible []Descriptor) {
 	c, req := d.Check, &request{sent, map[part]readings{}}
 	if c.Exempts(req.Address) {
@@ -71,28 +72,34 @@ func (d *Domain) Descriptors(sent *HTTPRequest) (certain, possible []Descriptor)
 		if !some {
 			continue
 		}
-		entries := m.apply(req)
-		if entries == nil {
-			continue
-		}
+		entries, origins := m.apply(req)
+		lacksHeader := slices.Contains(origins, Missing)
 		if slices.ContainsFunc(m.entries, entrySource.hasSpellings) {
 			rule := d.Match(entries)
-			c.vary(m.entries, &d.top, req, slices.Clone(entries), func(varied []Entry, met *Rule) {
+			d.vary(m.entries, &d.top, req, slices.Clone(entries), func(varied []Entry, met *Rule) {
 				if all = all && met == rule; met != nil && !slices.Equal(varied, entries) && len(others) < MaxDescriptors {
-					others = append(others, Descriptor{slices.Clone(varied), m.cost})
+					others = append(others, Descriptor{slices.Clone(varied), origins, m.cost})
 				}
 			})
 		}
-		if all {
-			certain = append(certain, Descriptor{entries, m.cost})
-		} else {
-			possible = append(possible, Descriptor{entries, m.cost})
+		switch made := (Descriptor{entries, origins, m.cost}); {
+		case lacksHeader && !d.limits(entries): // so the request needs no address
+		case lacksHeader || !all:
+			possible = append(possible, made)
+		default:
+			certain = append(certain, made)
 		}
 	}
 	if possible = append(possible, others...); len(possible) > 0 {
 		possible = d.withoutRepeats(possible, certain)
 	}
 	return certain, possible[:min(len(possible), MaxDescriptors-len(certain))]
+}
+
+// limits reports whether a descriptor meets a rule that counts it.
+func (d *Domain) limits(entries []Entry) bool {
+	rule := d.Match(entries)
+	return rule != nil && !rule.Unlimited
 }
 
 // applies is like condition.holds. A client gains nothing by a spelling: when needs to hold in only
@@ -109,34 +116,29 @@ func (m *mapping) applies(req *request) (some, all bool) {
 	return m.when.holds(req)
 }
 
-func (m *mapping) apply(req *request) []Entry {
-	entries := make([]Entry, len(m.entries))
+func (m *mapping) apply(req *request) ([]Entry, []Origin) {
+	entries, origins := make([]Entry, len(m.entries)), make([]Origin, len(m.entries))
 	for i := range m.entries {
 		source := &m.entries[i]
-		value := source.finish(source.valueOf(req))
-		if value == "" && source.header != "" {
-			if value = source.fallback; value == "" {
-				return nil
-			}
-		}
-		entries[i] = Entry{source.key, value}
+		entries[i].Key = source.key
+		entries[i].Value, origins[i] = source.valueOf(req)
 	}
-	return entries
+	return entries, origins
 }
 
 // vary gives the last entries, those of sources, each combination of their values. It yields each with
 // the rule that it meets from this level down, or nil.
-func (c *CheckSection) vary(sources []entrySource, l *level, req *request, entries []Entry, yield func([]Entry, *Rule)) {
+func (d *Domain) vary(sources []entrySource, l *level, req *request, entries []Entry, yield func([]Entry, *Rule)) {
 	e := &entries[len(entries)-len(sources)]
 	own := e.Value
-	for _, e.Value = range append(c.otherValues(&sources[0], l, req), own) {
-		switch n := l.find(*e); {
+	for _, e.Value = range append(d.otherValues(&sources[0], l, req), own) {
+		switch n := d.hashed.find(l, *e); {
 		case n == nil:
 			yield(entries, nil)
 		case len(sources) == 1:
 			yield(entries, n.rule)
 		default:
-			c.vary(sources[1:], &n.children, req, entries, yield)
+			d.vary(sources[1:], &n.children, req, entries, yield)
 		}
 	}
 }
@@ -152,7 +154,8 @@ func (d *Domain) withoutRepeats(descriptors, earlier []Descriptor) []Descriptor 
 	seen := map[counter]bool{}
 	repeats := func(descriptor Descriptor) bool {
 		rule := d.Match(descriptor.Entries)
-		c := counter{rule, string(AppendKey(nil, d.Name, descriptor.Entries, rule, &Limit{})), descriptor.Cost}
+		stored := d.hashed.storedEntries(descriptor.Entries, descriptor.Origins, rule)
+		c := counter{rule, string(AppendKey(nil, d.Name, stored, rule, &Limit{})), descriptor.Cost}
 		again := seen[c]
 		seen[c] = true
 		return again
@@ -168,52 +171,49 @@ func (s entrySource) hasSpellings() bool {
 	return s.from != "" && s.from != "address" || caller.HasCredentials(s.header)
 }
 
-func (s *entrySource) valueOf(req *request) string {
+func (s *entrySource) valueOf(req *request) (string, Origin) {
 	switch {
-	case s.header != "":
-		return req.Header.Get(s.header)
 	case s.from == "address":
-		return s.addressOf(req.Address)
+		return s.addressOf(req.Address), Derived
 	case s.from != "":
-		return req.read(s.part).decoded[0]
+		return req.read(s.part).decoded[0], Derived
+	case s.header == "":
+		return s.value, Derived
 	}
-	return s.value
-}
-
-// finish hashes a value if the entry asks for that.
-func (s *entrySource) finish(value string) string {
-	if value != "" && s.hash {
-		return string(appendHash(nil, value))
+	switch value := req.Header.Get(s.header); {
+	case value != "":
+		return value, Sent
+	case s.fallback != "":
+		return s.fallback, Default
 	}
-	return value
+	return s.addressOf(req.Address), Missing
 }
 
 func (s *entrySource) addressOf(addr netip.Addr) string {
-	if !addr.IsValid() {
-		return "unknown"
-	}
-	network := caller.Network(addr, int(s.ipv4Bits), int(s.ipv6Bits))
-	if network.IsSingleIP() {
-		return network.Addr().String()
-	}
-	return network.String()
+	return addressValue(addr, s.ipv4Bits, s.ipv6Bits)
 }
 
 // canMeet reports whether some request could make these entries meet a rule at or below the level.
-func (l *level) canMeet(entries []entrySource) bool {
+func (d *Domain) canMeet(l *level, entries []entrySource) bool {
 	e := &entries[0]
 	candidates := l.nodes
 	if e.from == "" && e.header == "" {
-		candidates = []*node{l.find(Entry{e.key, e.value})}
+		candidates = []*node{d.hashed.find(l, Entry{e.key, e.value})}
 	}
 	return slices.ContainsFunc(candidates, func(n *node) bool {
+		if n == nil {
+			return false
+		}
+		mayBeHash := d.hashed.has(e.key) && len(n.value) == hashBytes
 		switch {
-		case n == nil || n.key != e.key && !strings.Contains(n.key, "*") || n.key == e.key && !e.canGive(n.value):
+		case n.key != e.key && !strings.Contains(n.key, "*"):
+			return false
+		case n.key == e.key && !mayBeHash && !e.canGive(n.value):
 			return false
 		case len(entries) == 1:
 			return n.rule != nil
 		}
-		return n.children.canMeet(entries[1:])
+		return d.canMeet(&n.children, entries[1:])
 	})
 }
 
@@ -222,8 +222,6 @@ func (s *entrySource) canGive(value string) bool {
 	switch {
 	case value == "" || value == s.fallback || strings.Contains(value, "*"):
 		return true
-	case s.hash:
-		return len(value) == len(s.finish(value))
 	case s.from == "path":
 		return value[0] == '/'
 	case s.from == "host":

@@ -52,6 +52,20 @@ func (c *CheckSection) needs() map[string]bool {
 	return needs
 }
 
+// defaults returns the entries that stand in for absent headers. c may be nil.
+func (c *CheckSection) defaults() map[Entry]bool {
+	if c == nil {
+		return nil
+	}
+	defaults := map[Entry]bool{}
+	for _, m := range c.mappings {
+		for _, e := range m.entries {
+			defaults[Entry{e.key, e.fallback}] = true
+		}
+	}
+	return defaults
+}
+
 func (r *reader) mapping(n *yaml.Node) mapping {
 	var when, unless, entries, cost *yaml.Node
 	faults := len(r.faults)
@@ -69,10 +83,10 @@ func (r *reader) mapping(n *yaml.Node) mapping {
 
 func (r *reader) entrySource(n *yaml.Node) entrySource {
 	s := entrySource{ipv4Bits: -1, ipv6Bits: -1}
-	faults := len(r.faults)
+	faults, hash := len(r.faults), false
 	r.read(n, "an entry", schema{
 		"key": &s.key, "value": &s.value, "from": &s.from, "header": &s.header, "default": &s.fallback,
-		"hash": &s.hash, "exact": &s.exact, "ipv4_bits": &s.ipv4Bits, "ipv6_bits": &s.ipv6Bits,
+		"hash": &hash, "exact": &s.exact, "ipv4_bits": &s.ipv4Bits, "ipv6_bits": &s.ipv6Bits,
 	})
 	s.from = strings.ToLower(s.from)
 	sources := slices.DeleteFunc([]string{s.value, s.from, s.header}, func(text string) bool { return text == "" })
@@ -94,10 +108,13 @@ func (r *reader) entrySource(n *yaml.Node) entrySource {
 		r.warn(n, "exact has no effect in an entry without a path, method, host or Authorization header")
 	}
 	if s.ipv4Bits < 0 {
-		s.ipv4Bits = 32
+		s.ipv4Bits = defaultIPv4Bits
 	}
 	if s.ipv6Bits < 0 {
-		s.ipv6Bits = 64 // a subscriber can use every address of a /64
+		s.ipv6Bits = defaultIPv6Bits
+	}
+	if hash || isCredentialHeader(s.header) {
+		r.hashed[s.key] = true
 	}
 	return s
 }

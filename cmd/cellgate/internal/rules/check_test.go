@@ -125,9 +125,7 @@ func TestValuesInEachSpelling(t *testing.T) {
 			"GET h /\nAuthorization: bearer  T": "bearer  T | Bearer T",
 		}},
 		{"'token t', ''", "header: authorization", map[string]string{"GET h /\nAuthorization: token t": "token t |"}},
-		{"''", "header: authorization, hash: true", map[string]string{
-			"GET h /\nAuthorization: bearer t": fmt.Sprintf("%s | %s", appendHash(nil, "bearer t"), appendHash(nil, "Bearer t")),
-		}},
+		{"''", "header: authorization", map[string]string{"GET h /": "| 198.51.100.1"}},
 		{"''", "from: address, ipv4_bits: 24", map[string]string{"GET h /": "198.51.100.0/24 |"}},
 	} {
 		text := "domain: d\ncheck: {descriptors: [{entries: [{key: k, " + c.entry + "}]}]}\ndescriptors:"
@@ -213,7 +211,8 @@ func TestConditionsThatCannotWorkAreReported(t *testing.T) {
 		{"", "from: address", "10.0.0.0/8", noRule},
 		{"", "from: path", "login", noRule},
 		{"", "from: host", "shop.example:8443", noRule},
-		{"", "header: a, hash: true", "secret", noRule},
+		{"", "header: a, hash: true", "secret", ""},
+		{"", "from: path, hash: true", "ungWv48Bz-pBQUDeXa4iI7AD", ""},
 		{"", "from: address, ipv4_bits: 8", "10.0.0.0/8", ""},
 		{"", "from: address", "unknown", ""},
 		{"", "header: a, hash: true, default: none", "none", ""},

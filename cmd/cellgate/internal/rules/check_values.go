@@ -13,25 +13,24 @@ import (
 // One is the value that all spellings have in common, so that they count together: /login for /LOGIN/.
 // It cannot replace the entry's own value, whose stored key must stay. The others lead to each further
 // descriptor that some reading meets.
-func (c *CheckSection) otherValues(s *entrySource, l *level, req *request) []string {
+func (d *Domain) otherValues(s *entrySource, l *level, req *request) []string {
 	if !s.hasSpellings() {
 		return nil
 	}
 	r := req.read(s.part)
-	values := []string{s.finish(r.decoded[0])}
+	values := []string{r.decoded[0]}
 	if values[0] == "" && s.header != "" {
 		return nil
 	}
-	met := []*node{l.find(Entry{s.key, values[0]})}
-	add := func(text string, always bool) {
-		value := s.finish(text)
-		n := l.find(Entry{s.key, value})
+	met := []*node{d.hashed.find(l, Entry{s.key, values[0]})}
+	add := func(value string, always bool) {
+		n := d.hashed.find(l, Entry{s.key, value})
 		if !slices.Contains(values, value) && (always || !slices.Contains(met, n)) {
 			values, met = append(values, value), append(met, n)
 		}
 	}
 	if !s.exact {
-		folded := c.fold(l, s)
+		folded := d.Check.fold(l, s)
 		for _, text := range r.decoded {
 			if s.from == "path" {
 				text = httproute.Clean(text)

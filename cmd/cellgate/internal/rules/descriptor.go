@@ -41,11 +41,11 @@ func (r *reader) descriptor(source *yaml.Node, path string, above []*node) *node
 	n := &node{position: r.position(source)}
 	rule := &Rule{Position: n.position, Body: &Body{Overdraw: true}}
 	var rateLimit, children, metadata, extension *yaml.Node
-	faults := len(r.faults)
+	faults, hash := len(r.faults), false
 	r.read(source, "a descriptor", schema{
 		"key": &n.key, "value": &n.value, "rate_limit": &rateLimit, "descriptors": &children, "metadata": &metadata,
 		"shadow_mode": &rule.Shadow, "quota_mode": &rule.Quota, "share_threshold": &n.shared,
-		"detailed_metric": &rule.detailedMetric, "value_to_metric": &n.valueToMetric,
+		"detailed_metric": &rule.detailedMetric, "value_to_metric": &n.valueToMetric, "hash": &hash,
 	}, standardKeys...)
 
 	switch {
@@ -68,6 +68,12 @@ func (r *reader) descriptor(source *yaml.Node, path string, above []*node) *node
 
 	if metadata != nil {
 		rule.Metadata, extension = r.metadata(metadata, rateLimit != nil)
+	}
+	extension = r.takeHash(extension, &hash)
+	if hash && strings.Contains(n.key, "*") {
+		r.fail(source, "hash needs a key without a *")
+	} else if hash {
+		r.hashed[n.key] = true
 	}
 	hasPolicy, text := r.policyAndRule(extension)
 	if rateLimit != nil || text != nil || hasPolicy {

@@ -9,6 +9,9 @@
 // value comes first, then the patterns in the order of the file, then the key alone, and there is
 // no going back to a sibling. The cost of a match does not grow with the number of rules.
 //
+// Rules are matched against values as they are sent. Only then does [Set.Stored] hash credentials and
+// turn IPv6 addresses into networks. All that is stored or shown comes from its result.
+//
 // With USE_CALENDAR_MONTH_RATE_LIMIT, unit: month follows the calendar unless the rule sets a period, a
 // calendar or an algorithm other than window. A descriptor's own limit then counts by the calendar
 // month if its period is one MONTH, and by the calendar year if it is twelve.

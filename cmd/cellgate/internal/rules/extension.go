@@ -17,6 +17,25 @@ var failureModes = map[string]limiter.FailureMode{
 	"local": limiter.FailLocal, "open": limiter.FailOpen, "closed": limiter.FailClosed,
 }
 
+// takeHash reads the key hash of metadata.cellserver, which may be nil. That key needs no limit beside it,
+// so the result is nil if there is no other. It sets *hash, but never clears it.
+func (r *reader) takeHash(extension *yaml.Node, hash *bool) *yaml.Node {
+	if extension == nil || extension.Kind != yaml.MappingNode {
+		return extension
+	}
+	fields := r.fields(extension, "metadata.cellserver")
+	at := slices.IndexFunc(fields, func(f field) bool { return f.key.Value == "hash" && !isNull(f.value) })
+	if at < 0 {
+		return extension
+	}
+	var isOn bool
+	r.store(fields[at].value, "hash", &isOn)
+	if *hash = *hash || isOn; len(fields) == 1 {
+		return nil
+	}
+	return extension
+}
+
 // policyAndRule looks ahead in metadata.cellserver, which may be nil, for the two keys that can take
 // the place of a unit in rate_limit.
 func (r *reader) policyAndRule(extension *yaml.Node) (hasPolicy bool, rule *yaml.Node) {
@@ -55,6 +74,7 @@ func (r *reader) extension(n *yaml.Node, rule *Rule, stated *shape, hasPolicy bo
 		"limits": &further, "on_failure": &onFailure, "lease": &first.Lease, "headroom": &first.Headroom,
 		"count_by": &countBy, "overdraw": &rule.Overdraw, "policy": &policy, "plan_from": &planFrom,
 		"rule": new(*yaml.Node), // it is in stated
+		"hash": new(*yaml.Node), // see takeHash
 	}))
 	if onFailure != nil {
 		name := r.text(onFailure, "on_failure")

@@ -17,6 +17,7 @@ import (
 //	gate:{shop:user=bob}:w/month            a calendar month in UTC
 //	gate:{shop:user=bob}:w/month:15         one that begins on the 15th
 //	gate:{shop:user=bob}:w/day@Asia/Tokyo   a calendar day in a zone
+//	gate:shadow:{shop:user=bob}:w/1h        a window in shadow mode
 //
 // Each algorithm, period and zone has its own ending, so a rule that changes one of them never meets
 // the state that it has left.
@@ -28,10 +29,11 @@ import (
 const (
 	maxPlainBytes = 128 // of a text before encoding
 	keptBytes     = 40  // of a longer one
+	hashBytes     = 24  // of what appendHash appends
 )
 
-// AppendKey appends the stored key of one limit of a descriptor. rule is the one that the
-// descriptor has met, or nil if the limit is an override.
+// AppendKey appends the stored key of one limit of a descriptor, whose entries are from [Set.Stored]. rule
+// is the one that the descriptor has met, or nil if the limit is an override.
 func AppendKey(b []byte, domain string, entries []Entry, rule *Rule, lim *Limit) []byte {
 	b = appendText(append(b, '{'), domain, ':')
 	separator := byte(':')

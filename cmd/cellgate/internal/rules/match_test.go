@@ -149,7 +149,7 @@ check:
 		{"GET a.example.com /p none", nil, "[[{ip unknown}]]"},
 		{"GET a.example.com /p none", textproto.MIMEHeader{"X-Plan": {"trial2"}}, "[[{ip unknown}] [{path /p} {token none}]]"},
 		{"GET a.example.com /p none", textproto.MIMEHeader{"X-Plan": {"free"}, "Authorization": {"abc"}},
-			"[[{ip unknown}] [{path /p} {token ungWv48Bz-pBQUDeXa4iI7AD}]]"},
+			"[[{ip unknown}] [{path /p} {token abc}]]"},
 		{"GET h / none", textproto.MIMEHeader{"X-Tenant": {"t", "u"}}, "[[{ip unknown}] [{tenant t} {verb GET} {site h}]]"},
 	} {
 		parts := strings.Fields(c.request)

@@ -15,7 +15,7 @@ type Entry struct {
 
 // A Rule is a descriptor of a file that has a rate_limit, or names a policy of the store.
 type Rule struct {
-	// Path is the domain, then each level as key or key_value, joined by dots.
+	// Path is the domain, then each level as key or key_value, joined by dots. A credential is hashed.
 	Path     string
 	Position string // file:line
 	*Body
@@ -63,7 +63,8 @@ func (r *Rule) keys() []string {
 }
 
 // MetricName returns the name under which the hits of a descriptor that meets the rule are counted.
-// It is Path, unless detailed_metric or value_to_metric put values of the request in it.
+// It is Path, unless detailed_metric or value_to_metric put values of the request in it, so the entries
+// must be from [Set.Stored].
 func (r *Rule) MetricName(domain string, entries []Entry) string {
 	fromRequest, shared := r.detailedMetric, false
 	for _, n := range r.levels {
@@ -75,7 +76,7 @@ func (r *Rule) MetricName(domain string, entries []Entry) string {
 	var name strings.Builder
 	name.WriteString(domain)
 	for i, n := range r.levels {
-		e := Entry{n.key, n.value}
+		e := n.shown()
 		if (r.detailedMetric || n.valueToMetric) && !n.shared {
 			e = entries[i]
 		}

@@ -16,6 +16,7 @@ import (
 type Set struct {
 	domains map[string]*Domain
 	checked []*Domain // those with a check section
+	hashed  hashedKeys
 
 	keptBytes, parseBytes int64 // of all files, and of the largest
 
@@ -35,17 +36,18 @@ type Domain struct {
 	file     string // the first that has the domain
 	position string // of the domain in that file
 	top      level
+	hashed   hashedKeys // those of the Set
 }
 
 // Compile joins files. Several may have the same domain only if mergeDomains is set.
 func Compile(files []*File, mergeDomains bool) (*Set, error) {
-	s := &Set{domains: map[string]*Domain{}}
+	s := &Set{domains: map[string]*Domain{}, hashed: hashedKeys{}}
 	var faults []error
 	for _, f := range files {
 		d := s.domains[f.domain]
 		switch {
 		case d == nil:
-			d = &Domain{Name: f.domain, file: f.name, position: f.position}
+			d = &Domain{Name: f.domain, file: f.name, position: f.position, hashed: s.hashed}
 			s.domains[f.domain] = d
 		case !mergeDomains:
 			faults = append(faults, fmt.Errorf("%s: the domain %q is in %s too; --merge-domains allows that", f.position, f.domain, d.file))
@@ -61,6 +63,7 @@ func Compile(files []*File, mergeDomains bool) (*Set, error) {
 		} else if f.check != nil {
 			d.Check, s.checked = f.check, append(s.checked, d)
 		}
+		maps.Copy(s.hashed, f.hashed)
 		s.Warnings = append(s.Warnings, f.warnings...)
 		s.keptBytes, s.parseBytes = s.keptBytes+f.keptBytes, max(s.parseBytes, f.parseBytes)
 	}
@@ -68,11 +71,13 @@ func Compile(files []*File, mergeDomains bool) (*Set, error) {
 		return nil, errors.Join(faults[:min(len(faults), maxFaults)]...)
 	}
 	for _, name := range s.Domains() {
-		s.Warnings = append(s.Warnings, s.domains[name].warnings()...)
+		d := s.domains[name]
+		s.hashed.hideValues(&d.top, name, d.Check.defaults())
+		s.Warnings = append(s.Warnings, d.warnings()...)
 	}
 	for _, d := range s.checked {
 		for _, m := range d.Check.mappings {
-			if !d.top.canMeet(m.entries) {
+			if !d.canMeet(&d.top, m.entries) {
 				s.Warnings = append(s.Warnings, m.position+": no rule matches these entries, so they limit nothing")
 			}
 		}
@@ -119,12 +124,12 @@ func (s *Set) CheckDomain(name string) (*Domain, error) {
 	return s.checked[0], nil
 }
 
-// Match returns the rule that a descriptor meets, or nil.
+// Match returns the rule that a descriptor meets, or nil. The entries are as they are sent.
 func (d *Domain) Match(entries []Entry) *Rule {
 	var rule *Rule
 	l := &d.top
 	for _, e := range entries {
-		n := l.find(e)
+		n := d.hashed.find(l, e)
 		if n == nil {
 			return nil
 		}

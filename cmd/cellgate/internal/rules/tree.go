@@ -13,10 +13,19 @@ type node struct {
 	rule          *Rule // nil without a rate_limit or policy
 	shared        bool  // all values that match have one counter
 	valueToMetric bool
+	hidden        bool // the value is a credential
 	children      level
 }
 
 func (n *node) label() string { return Entry{n.key, n.value}.label() }
+
+// shown returns the node's key and value as metrics and logs may show them.
+func (n *node) shown() Entry {
+	if n.hidden {
+		return Entry{n.key, hashOf(n.value)}
+	}
+	return Entry{n.key, n.value}
+}
 
 // A level is the descriptors of one list. Its zero value is empty.
 type level struct {
@@ -77,7 +86,7 @@ func (l *level) written(e Entry) *node {
 	return nil
 }
 
-// find returns the node that an entry meets, or nil.
+// find returns the node that an entry meets as it is sent, or nil.
 func (l *level) find(e Entry) (n *node) {
 	if e.Value != "" {
 		n = l.written(e)

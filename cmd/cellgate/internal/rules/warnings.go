@@ -12,7 +12,7 @@ import (
 // extensionKeys are those of metadata.cellserver.
 var extensionKeys = []string{
 	"algorithm", "burst", "period", "calendar", "zone", "limits", "on_failure", "lease", "count_by", "headroom", "overdraw",
-	"policy", "plan_from", "rule",
+	"policy", "plan_from", "rule", "hash",
 }
 
 // addWarning leaves out a warning that an alias repeats, and any beyond maxFaults.
@@ -39,6 +39,7 @@ func (r *reader) warnOfMisplacedKeys(fields []field, hasLimit bool) {
 			// Alone it would not work in metadata.cellserver either, and it is a usual name for a label.
 		case name == "policy" && hasLimit:
 			// Beside numbers it is a usual name for a label too.
+		case name == "hash" && len(f.value.Value) > len("false"): // a checksum
 		case name == "rule" && !inNotation(f.value.Value): // a label again
 		case slices.Contains(extensionKeys, name):
 			r.warn(f.key, "metadata.%s does not change the rule; metadata.cellserver.%[1]s would", name)

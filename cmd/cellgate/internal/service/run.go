@@ -39,7 +39,7 @@ func Run(ctx context.Context, config *settings.Settings, log *slog.Logger, reloa
 		log.Warn("ignoring a variable", "name", ignored.Name, "reason", ignored.Reason)
 	}
 	l, err := limiter.New(limiter.Config{
-		URL: s.Store.URL, TLS: s.Store.TLS, Timeout: s.Store.Timeout, PolicyTimeout: s.Store.PolicyTimeout,
+		URL: s.Store.URL, TLS: s.Store.TLS, Timeout: s.Store.Timeout,
 		LocalShare: s.Store.LocalShare, DisableDenyCache: !s.Store.DenyCache, Logger: log, Observer: s.health,
 	})
 	if err != nil {
@@ -54,10 +54,7 @@ func Run(ctx context.Context, config *settings.Settings, log *slog.Logger, reloa
 		refusals = &gate.RefusalLog{Handler: log.Handler(), Values: s.LogRefusals == settings.RefusalValues}
 		defer refusals.Flush()
 	}
-	s.gate = gate.New(gate.Config{
-		Limiter: l, Metrics: s.metrics, Log: log, Refusals: refusals, KeyPrefix: s.Store.KeyPrefix,
-		Shadow: s.Answers.Shadow, Quota: s.Answers.Quota,
-	})
+	s.gate = gate.New(gate.Config{Limiter: l, Metrics: s.metrics, Log: log, Refusals: refusals, Options: Options(config)})
 
 	var background sync.WaitGroup
 	defer background.Wait()
@@ -122,6 +119,11 @@ func (s *service) followRules(ctx context.Context, background *sync.WaitGroup, r
 		}
 	}
 	return nil
+}
+
+// Options returns the settings that bear on how each request is counted.
+func Options(config *settings.Settings) gate.Options {
+	return gate.Options{KeyPrefix: config.Store.KeyPrefix, Shadow: config.Answers.Shadow, Quota: config.Answers.Quota}
 }
 
 // Compile joins rule files, and applies the settings that change rules.

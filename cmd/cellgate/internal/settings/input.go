@@ -13,7 +13,7 @@ import (
 // attempt to start reports every fault.
 type input struct {
 	flags map[string][]string
-	env   map[string]string // without empty values
+	env   map[string]string
 
 	faults  []error
 	ignored []Ignored
@@ -32,7 +32,7 @@ func parseEnviron(environ []string) map[string]string {
 	env := map[string]string{}
 	for _, entry := range environ {
 		name, text, _ := strings.Cut(entry, "=")
-		if text != "" && !isServiceLink(name, text) {
+		if !isServiceLink(name, text) {
 			env[name] = text
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,8 +21,8 @@ var ErrNoRules = errors.New("no rules")
 const loopback = "127.0.0.1"
 
 // Load reads args, which lack the program's name, and environ, which is as os.Environ returns it.
-// An empty variable counts as not set. The error names every faulty flag and variable, and quotes
-// no secret.
+// An empty variable counts as not set, unless it is for the store's address. The error names every faulty
+// flag and variable, and quotes no secret.
 //
 // For -h and --help the error is flag.ErrHelp. If only the rules are missing, it wraps ErrNoRules,
 // and the Settings are complete otherwise. With any other error they are nil.
@@ -168,6 +169,9 @@ func (in *input) trustedProxies() []netip.Prefix {
 	prefixes, err := caller.ParseProxies(v.text)
 	if err != nil {
 		in.fail("%s %v", v.origin, err)
+	}
+	if slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Bits() == 0 }) {
+		in.fail("%s trusts every address, so any client could choose its own; list only your proxies and load balancers", v.origin)
 	}
 	return prefixes
 }

@@ -51,7 +51,7 @@ func defaults() *Settings {
 			HTTP: "127.0.0.1:8080", Debug: "127.0.0.1:6070", GRPCNetwork: "tcp", GRPC: "127.0.0.1:8081",
 			MaxConnectionAge: 24 * time.Hour, MaxConnectionAgeGrace: time.Hour,
 		},
-		Store:          Store{Timeout: 10 * time.Millisecond, PolicyTimeout: 100 * time.Millisecond, LocalShare: 1, KeyPrefix: "gate:"},
+		Store:          Store{LocalShare: 1, KeyPrefix: "gate:"},
 		Answers:        Answers{Headers: RetryAfter},
 		LogRefusals:    NoRefusals,
 		Metrics:        Metrics{Path: "/metrics", NearLimitRatio: 0.8},
@@ -168,6 +168,12 @@ func TestFaults(t *testing.T) {
 		"--headers all":                         "one of none, retry-after, quota",
 		"--log-level loud":                      "--log-level is",
 		"--trusted-proxies 10.0.0.0/33":         `--trusted-proxies has "10.0.0.0/33"`,
+		"--trusted-proxies 10.0.0.1,0.0.0.0/0":  "--trusted-proxies ",
+		"CELLGATE_TRUSTED_PROXIES=::/0":         "CELLGATE_TRUSTED_PROXIES",
+		"--trusted-proxies ::ffff:0:0/96":       "--trusted-proxies",
+		"CELLGATE_STORE=":                       "CELLGATE_STORE is empty",
+		"CELLGATE_STORE= REDIS_URL=h:1":         "CELLGATE_STORE is empty",
+		"REDIS_URL=":                            "REDIS_URL is empty",
 		"--rules a --xds h:1":                   "exclude each other",
 		"--xds h":                               "--xds: want host:port",
 		"--xds http://u:secret@h:1":             "--xds: want host:port",
@@ -221,7 +227,7 @@ func TestHelp(t *testing.T) {
 			t.Errorf("%s: got %v", line, err)
 		}
 	}
-	for _, want := range []string{"--store-timeout DURATION", "[CELLGATE_STORE_TIMEOUT]", "(default 10ms)"} {
+	for _, want := range []string{"--store-timeout DURATION", "[CELLGATE_STORE_TIMEOUT]", "(default 8080)"} {
 		if !strings.Contains(Usage(), want) {
 			t.Errorf("no %q in:\n%s", want, Usage())
 		}

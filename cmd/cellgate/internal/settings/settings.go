@@ -101,13 +101,11 @@ type XDS struct {
 type Store struct {
 	URL        string // as limiter.Config has it; empty for counting in process
 	TLS        *tls.Config
-	Timeout    time.Duration
+	Timeout    time.Duration       // 0 for the default of package limiter
 	OnFailure  limiter.FailureMode // of the rules that have none
 	LocalShare float64
 	DenyCache  bool
 	KeyPrefix  string
-
-	PolicyTimeout time.Duration // 0 if Timeout was set, and so holds for policies too
 }
 
 // Answers shapes decisions and responses.

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 )
 
 // maxPrefixBytes is the limit of limiter.Config.Prefix.
@@ -18,12 +17,11 @@ const maxPrefixBytes = 256
 // that was not escaped can end up in any of them.
 func (in *input) store() Store {
 	s := Store{
-		Timeout:    in.duration(in.option("store-timeout"), "10us", "1h"),
 		LocalShare: in.number(in.option("local-share"), 0.0001, 1),
 		KeyPrefix:  in.option("key-prefix").text,
 	}
-	if !in.hasFlag("store-timeout") && !in.variable("CELLGATE_STORE_TIMEOUT").isSet() {
-		s.PolicyTimeout = 100 * time.Millisecond
+	if v := in.option("store-timeout"); v.isSet() {
+		s.Timeout = in.duration(v, "10us", "1h")
 	}
 	_ = s.OnFailure.UnmarshalText([]byte(in.choice(in.option("on-failure"), "local", "open", "closed"))) // choice reports a fault
 	if strings.ContainsAny(s.KeyPrefix, "{}") || len(s.KeyPrefix) > maxPrefixBytes {
@@ -33,6 +31,11 @@ func (in *input) store() Store {
 		s.DenyCache = in.boolean(in.option("deny-cache"))
 	} else {
 		s.DenyCache = in.integer(in.variable("LOCAL_CACHE_SIZE_IN_BYTES").or("0"), 0, math.MaxInt64) > 0
+	}
+
+	if name := in.emptyStoreVariable(); name != "" {
+		in.fail("%s is empty; give it the store's address, or unset it to count in each instance alone", name)
+		return s
 	}
 
 	var u *url.URL
@@ -55,6 +58,23 @@ func (in *input) store() Store {
 	in.addCredentials(u, own)
 	s.URL, s.TLS = u.String(), in.storeTLS(u)
 	return s
+}
+
+// emptyStoreVariable returns the name of the variable that would locate the store, if that is given but
+// blank. It has mostly been filled from another that was not set, and would turn shared limits off.
+func (in *input) emptyStoreVariable() string {
+	if in.hasFlag("store") {
+		return ""
+	}
+	for _, name := range []string{"CELLGATE_STORE", "REDIS_URL"} {
+		switch text, isGiven := in.env[name]; {
+		case strings.TrimSpace(text) != "":
+			return ""
+		case isGiven:
+			return name
+		}
+	}
+	return ""
 }
 
 // checkNoStore fails if a variable shows that limits were meant to be shared.

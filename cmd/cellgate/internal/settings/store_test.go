@@ -30,6 +30,8 @@ func TestStoreURL(t *testing.T) {
 
 		{"CELLGATE_STORE=redis://a REDIS_URL=b:1 REDIS_TYPE=sentinel", "redis://a", "REDIS_URL"},
 		{"CELLGATE_STORE=redis://a --store unix:///s", "unix:///s", ""},
+		{"CELLGATE_STORE= --store redis://a", "redis://a", ""},
+		{"CELLGATE_STORE=redis://a REDIS_URL= STATSD_HOST=", "redis://a", ""},
 		{"REDIS_AUTH=p --store redis://u@h", "redis://u:p@h", ""},
 		{"REDIS_AUTH=other --store redis://:p@h", "redis://:p@h", "REDIS_AUTH"},
 		{"REDIS_SENTINEL_AUTH=sp --store redis://h?master_set=m", "redis://h?master_set=m&sentinel_password=sp", ""},

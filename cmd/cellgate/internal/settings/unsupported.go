@@ -73,5 +73,5 @@ func reasonToIgnore(name string) string {
 }
 
 func asksForNothing(text string) bool {
-	return strings.EqualFold(text, "false") || text == "0" || text == "0s"
+	return text == "" || strings.EqualFold(text, "false") || text == "0" || text == "0s"
 }
