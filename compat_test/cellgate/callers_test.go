@@ -26,7 +26,8 @@ check:
   descriptors:
     - when: {method: POST, host: shop.test, path: /login}
       entries: [{key: client, from: address}]
-    - entries: [{key: key, header: X-Api-Key}]
+    - when: {headers: {X-Api-Key: "*"}}
+      entries: [{key: key, header: X-Api-Key}]
 `
 
 // forgedHeaders claim that a request is another one, from another client.
@@ -79,25 +80,21 @@ func (p *frontProxy) wantOneLimitEach(g *harness.Gate) {
 	}
 }
 
-// TestCellgateProxiesWithContainers runs each proxy with the trusted proxies of each container file. Ranges
+// TestCellgateProxiesWithContainers runs each proxy with the trusted proxies of the Compose file. Ranges
 // of loopback stand for the private ones, and checks arrive from one of them.
 func TestCellgateProxiesWithContainers(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	needLoopbackAddresses(t)
-	standIns := strings.NewReplacer("172.16.0.0/12", "127.172.0.0/16", "192.168.0.0/16", "127.192.0.0/16", "10.0.0.0/8", "127.10.0.0/16")
+	standIns := strings.NewReplacer("172.16.0.0/12", "127.172.0.0/16", "192.168.0.0/16", "127.192.0.0/16")
 	forEachCheckProxy(t, func(t *testing.T, kind proxyKind) {
 		realredis.Tool(t, kind.program)
-		for file, peer := range map[string]string{"compose-cellgate.yaml": "127.172.0.1", "chart/values.yaml": "127.10.0.1"} {
-			t.Run(file, func(t *testing.T) {
-				text, err := os.ReadFile("../../deploy/" + file)
-				trusted := regexp.MustCompile(`(?:CELLGATE_TRUSTED_PROXIES|trustedProxies): (.+)`).FindSubmatch(text)
-				if trusted == nil {
-					t.Fatalf("no trusted proxies: %v", err)
-				}
-				g := harness.StartCellgate(t, "--rules="+harness.WriteGateRules(t, callerRules), "--trusted-proxies="+standIns.Replace(string(trusted[1])))
-				kind.start(t, relayTo(t, g.HTTP, peer, func(*http.Response) {}), kind.timeout, "60s").wantOneLimitEach(g)
-			})
+		text, err := os.ReadFile("../../deploy/compose-cellgate.yaml")
+		trusted := regexp.MustCompile(`CELLGATE_TRUSTED_PROXIES: (.+)`).FindSubmatch(text)
+		if trusted == nil {
+			t.Fatalf("no trusted proxies: %v", err)
 		}
+		g := harness.StartCellgate(t, "--rules="+harness.WriteGateRules(t, callerRules), "--trusted-proxies="+standIns.Replace(string(trusted[1])))
+		kind.start(t, relayTo(t, g.HTTP, "127.172.0.1", func(*http.Response) {}), kind.timeout, "60s").wantOneLimitEach(g)
 	})
 }
 

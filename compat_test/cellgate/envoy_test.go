@@ -7,7 +7,10 @@
 package cellgate_test
 
 import (
+	"fmt"
+	"net"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
@@ -88,4 +91,69 @@ descriptors:
 		})
 	}
 	p.wantQuota(p.refuses(429, "GET /"), 0)
+}
+
+func TestCellgateEnvoyStoresNoKey(t *testing.T) {
+	kind, store := envoyProxy(t), harness.StartSingleStore(t)[0]
+	p, g := kind.startWithCellgate(t, []string{slowExampleRules(t), "--store=" + store.URL(), "--log-refusals=values"})
+	p.passes(200, "GET /export", "X-Api-Key: "+exampleKey)
+	p.refuses(429, "GET /export", "X-Api-Key: "+exampleKey)
+	g.Logs("export_key=" + exampleKeyHash)
+	wantOnlyTheHash(t, store, g)
+}
+
+// TestCellgateEnvoyLimitsWhatCheckLimits uses up a key's export. Whatever Envoy then passes on, /check must
+// allow too, and Envoy must not refuse the paths that are no export.
+func TestCellgateEnvoyLimitsWhatCheckLimits(t *testing.T) {
+	kind := envoyProxy(t)
+	rules := strings.Replace(harness.ReadText(t, exampleRules), "rule: 3/1m", "rule: 1000/1d", 1)
+	p, g := kind.startWithCellgate(t, []string{"--rules=" + harness.WriteGateRules(t, rules)})
+	p.passes(200, "GET /export", "X-Api-Key: a")
+	for path := range strings.FieldsSeq(`/EXPORT /Export/ /export//?a /%45xport /export/. /export/a/.. /export;a=1 /export;a/b
+		/export/;a /;a/export /a/..;/export /export%3Ba /export%2F /%2Fexport /a/%2e%2E/export /a%2Fb/../export
+		/a/..%2Fexport /a%5C..%5Cexport //a/export /exports /export/a /a/export /export.csv`) {
+		reply := p.send("GET "+path, "X-Api-Key: a")
+		forwarded, passed := strings.CutPrefix(strings.TrimSpace(reply.body), "application: GET ")
+		if !passed {
+			forwarded = path
+		}
+		status, _ := harness.AskGate("GET", "http://"+g.HTTP+"/check", "", "X-Forwarded-Uri", forwarded, "X-Api-Key", "a")
+		if status != reply.status {
+			t.Errorf("%s: Envoy answers %d, and /check answers %d for %s", path, reply.status, status, forwarded)
+		}
+	}
+	p.refuses(429, "GET /export", "X-Api-Key: a", "X-Api-Key: other")
+}
+
+// TestCellgateEnvoyCountsIPv6ByNetwork: loopback has only one IPv6 address, so the others come through a
+// load balancer, which the test stands in for.
+func TestCellgateEnvoyCountsIPv6ByNetwork(t *testing.T) {
+	kind := envoyProxy(t)
+	t.Run("behind a balancer", func(t *testing.T) {
+		p, _ := kind.startWithCellgate(t, []string{slowExampleRules(t)},
+			"use_remote_address: true", "use_remote_address: true\n                xff_num_trusted_hops: 1")
+		p.passes(200, "GET /export", "X-Forwarded-For: 2001:db8::1")
+		p.refuses(429, "GET /export", "X-Forwarded-For: 2001:db8::2")
+		p.passes(200, "GET /", "X-Forwarded-For: 2001:db8::3")
+		p.passes(200, "GET /", "X-Forwarded-For: 2001:db8::4")
+		p.refuses(429, "GET /", "X-Forwarded-For: 2001:db8::5")
+		p.passes(200, "GET /", "X-Forwarded-For: 2001:db8:0:1::1")
+	})
+	t.Run("on loopback", func(t *testing.T) {
+		listener, err := net.Listen("tcp", "[::1]:0")
+		if err != nil {
+			t.Skip("loopback has no IPv6: ", err)
+		}
+		ipv6 := listener.Addr().(*net.TCPAddr)
+		listener.Close()
+		const chains = "      filter_chains:\n"
+		p, g := kind.startWithCellgate(t, []string{slowExampleRules(t), "--log-refusals=values"}, chains,
+			fmt.Sprintf("      additional_addresses: [{address: {socket_address: {address: '::1', port_value: %d}}}]\n", ipv6.Port)+chains)
+		harness.WaitFor(t, "Envoy listens on IPv6", func() bool {
+			status, _ := harness.AskGate("GET", "http://"+ipv6.String(), "")
+			return status == 429
+		})
+		g.Logs("remote_address=::/64")
+		p.passes(200, "GET /")
+	})
 }

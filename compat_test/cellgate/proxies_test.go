@@ -331,10 +331,17 @@ func testProxyLimits(t *testing.T, kind proxyKind) {
 		other := p.from("127.0.0.2")
 		other.wantQuota(other.passes(200, "GET /"), 2)
 		other.passes(200, "GET /export", "X-Api-Key: a")
-		for _, path := range []string{"/export", "/export?a=b", "/%65xport", "//export", "/a/../export"} {
+		for _, path := range []string{"/export", "/export?a=b", "/%65xport", "//export", "/a/../export", "/EXPORT", "/export/"} {
 			other.wantQuota(other.refuses(429, "GET "+path, "X-Api-Key: a"), 0)
 		}
 		other.passes(200, "GET /export", "X-Api-Key: b") // the refusals cost nothing
+
+		// Without a key, each address has one export.
+		for _, address := range []string{"127.0.0.3", "127.0.0.4"} {
+			p.from(address).passes(200, "GET /export")
+			p.from(address).refuses(429, "GET /export")
+			p.from(address).refuses(429, "GET /export", "X-Api-Key: ")
+		}
 	}
 
 	g.Kill()

@@ -8,12 +8,11 @@ domain: llm
 
 descriptors:
   - key: customer
+    # This fallback applies if the store is down and has never answered. Once it has answered, the
+    # limits and failure modes in the policy file apply instead.
+    rate_limit: {rule: 1000000/month}
     metadata:
-      cellserver:
-        policy: tokens
-        # Requests pass if the store is down and has never answered. Once it has answered, the
-        # failure modes in the policy file apply instead.
-        on_failure: open
+      cellserver: {policy: tokens}
 
 check:
   descriptors:

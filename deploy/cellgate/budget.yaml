@@ -1,6 +1,9 @@
 # These rules give each customer 1,000 tokens in each calendar month. Use them with nginx-budget.conf:
 #
-#     cellgate --rules deploy/cellgate/budget.yaml
+#     cellserver
+#     cellgate --rules deploy/cellgate/budget.yaml --store redis://127.0.0.1:6379
+#
+# The store keeps the budgets when cellgate restarts.
 domain: llm
 
 descriptors:

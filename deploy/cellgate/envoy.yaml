@@ -28,7 +28,10 @@ static_resources:
                     - name: application
                       domains: ["*"]
                       routes:
-                        - match: {path: /export}
+                        # Many applications also take /EXPORT, /export/ and /export;a for /export, and
+                        # some /a/..;/export or /a/..%2Fexport. So the route matches those too.
+                        - match:
+                            safe_regex: {regex: '(?i)(/|/;.*/|.*\.\.(;.*/|%2f|%5c)|/%2f)export(/|%2f)?((;|%3b).*)?'}
                           route: {cluster: application}
                           typed_per_filter_config:
                             envoy.filters.http.ratelimit:
@@ -38,8 +41,17 @@ static_resources:
                               rate_limits:
                                 - actions:
                                     - remote_address: {}
+                                # The rule for export_key has "hash: true", so the key is not stored.
                                 - actions:
                                     - request_headers: {header_name: X-Api-Key, descriptor_key: export_key}
+                                # A request without a key counts by its address.
+                                - actions:
+                                    - header_value_match:
+                                        descriptor_key: export_key
+                                        descriptor_value: missing
+                                        expect_match: false
+                                        headers: [{name: X-Api-Key, string_match: {safe_regex: {regex: ".+"}}}]
+                                    - remote_address: {}
                         - match: {prefix: /}
                           route: {cluster: application}
                       typed_per_filter_config:

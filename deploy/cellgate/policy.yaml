@@ -7,13 +7,13 @@ domain: api
 
 descriptors:
   - key: remote_address
+    # This fallback applies if the store is down and has never answered. Once it has answered, the
+    # limits and failure modes in the policy file apply instead.
+    rate_limit: {rule: 100/1m burst 20}
     metadata:
       cellserver:
         # Give addresses no limit of over an hour. A full store keeps such keys, and then refuses new ones.
         policy: web
-        # Requests pass if the store is down and has never answered. Once it has answered, the
-        # failure modes in the policy file apply instead.
-        on_failure: open
 
 check:
   descriptors:

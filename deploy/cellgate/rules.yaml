@@ -10,7 +10,8 @@ domain: api
 
 # These are the limits. Each value of a key, such as each address, has its own counter.
 descriptors:
-  # Each address may make three requests at once, and then one every 20 seconds.
+  # Each address may make three requests at once, and then one every 20 seconds. An IPv6 address
+  # counts as its /64.
   - key: remote_address
     rate_limit: {name: per-client, rule: 3/1m}
 
@@ -23,11 +24,16 @@ descriptors:
     rate_limit: {name: per-user, rule: 2/1h window}
 
   # Each API key may make one export an hour. While the store is down, such exports are refused.
-  # This rule does not apply to a request without a key, so your application must refuse that.
   - key: export_key
-    rate_limit: {name: exports, rule: 1/1h}
-    metadata:
+    hash: true # Only a hash of the key is stored.
+    rate_limit: &exports {name: exports, rule: 1/1h}
+    metadata: &closed
       cellserver: {on_failure: closed}
+
+    # An export without a key counts by its address. /check does that by itself, and Envoy sends
+    # export_key=missing,remote_address=... for it.
+    descriptors:
+      - {key: remote_address, rate_limit: *exports, metadata: *closed}
 
 # This section says how /check turns an HTTP request into descriptors. Envoy does not use it, and
 # builds its own descriptors as envoy.yaml says.
@@ -41,4 +47,4 @@ check:
     #     curl -i localhost:8080/check -H 'X-Forwarded-Uri: /export' -H 'X-Api-Key: secret'
     - when: {path: /export}
       entries:
-        - {key: export_key, header: X-Api-Key, hash: true} # Only a hash of the key is stored.
+        - {key: export_key, header: X-Api-Key}
