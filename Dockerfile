@@ -43,9 +43,10 @@ COPY --from=build /out/bin /bin
 COPY --from=build /out/licenses /licenses
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 USER 65532:65532
-# Loopback, the default, would be the container's own.
-ENV HOST=0.0.0.0 GRPC_HOST=0.0.0.0 DEBUG_HOST=0.0.0.0 PROMETHEUS_ADDR=:9090
-EXPOSE 8080 8081 6070 9090
+# Loopback, the default, would be the container's own. The debug port stays there, since it shows the rules and
+# profiles to anyone. So the metrics have their own port.
+ENV HOST=0.0.0.0 GRPC_HOST=0.0.0.0 USE_PROMETHEUS=true PROMETHEUS_ADDR=:9090
+EXPOSE 8080 8081 9090
 ENTRYPOINT ["/cellgate"]
 # The check sees the container's variables but not its flags: change the port with PORT.
 HEALTHCHECK --interval=10s --timeout=5s --start-period=10s CMD ["/cellgate", "ping"]

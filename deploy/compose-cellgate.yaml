@@ -43,7 +43,8 @@ services:
       # Docker's address ranges. The host's connections arrive from the network's gateway. Add those
       # of a load balancer before the proxy.
       CELLGATE_TRUSTED_PROXIES: 172.16.0.0/12,192.168.0.0/16
-    ports: ["127.0.0.1:8080:8080", "127.0.0.1:8081:8081", "127.0.0.1:6070:6070"]
+    # The last is for /metrics. On the host, 9090 is usually Prometheus's own port.
+    ports: ["127.0.0.1:8080:8080", "127.0.0.1:8081:8081", "127.0.0.1:6070:9090"]
     # The directory, because a mounted file stays the old one when an editor replaces it.
     volumes: ["./cellgate:/etc/cellgate:ro"]
     depends_on: [cellserver]

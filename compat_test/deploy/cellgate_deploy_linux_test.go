@@ -136,15 +136,19 @@ func TestCellgateImage(t *testing.T) {
 	i := newGateImage(t)
 	i.addFile("/data/ratelimit/config/api.yaml", deployed(t, "cellgate/rules.yaml"))
 	c := i.run([]string{
-		"RUNTIME_ROOT=/data", "RUNTIME_SUBDIRECTORY=ratelimit", "RUNTIME_WATCH_ROOT=false", "USE_PROMETHEUS=true",
+		"RUNTIME_ROOT=/data", "RUNTIME_SUBDIRECTORY=ratelimit", "RUNTIME_WATCH_ROOT=false",
 	}, "/bin/ratelimit")
 
 	// An address other than loopback's first shows that it listens for others, too.
 	outside := strings.NewReplacer("127.0.0.1", "127.0.0.2")
-	for _, page := range []string{c.HTTP + "/check", c.Debug + "/rlconfig", c.metrics + "/metrics"} {
+	for _, page := range []string{c.HTTP + "/check", c.metrics + "/metrics"} {
 		isFine(t, "http://"+outside.Replace(page))
 	}
 	(&harness.Process{T: t, Address: outside.Replace(c.GRPC)}).Dial().Close()
+	isFine(t, "http://"+c.Debug+"/rlconfig")
+	if status, _ := harness.AskGate("GET", "http://"+outside.Replace(c.Debug)+"/rlconfig", ""); status != 0 {
+		t.Errorf("the debug port answers others with %d", status)
+	}
 
 	c.Signal(syscall.SIGTERM)
 	if code := c.ExitCode(); code != 0 {
@@ -168,7 +172,7 @@ func TestChartCellgate(t *testing.T) {
 	t.Parallel()
 	const rules = `{domain: api, descriptors: [{key: remote_address, rate_limit: {rule: 1000000/year}}],
 check: {descriptors: [{entries: [{key: remote_address, from: address}]}]}}`
-	c := renderChart(t, "--set=single=true,cellgate.replicas=3,cellgate.env.CELLGATE_DRAIN_DELAY=1h",
+	c := renderChart(t, "--set=single=true,cellgate.trustedProxies=10.244.0.0/16,cellgate.replicas=3,cellgate.env.CELLGATE_DRAIN_DELAY=1h",
 		"--set-literal=cellgate.rules="+rules)
 	store := c.install().pods[0]
 	spec := c.find("Deployment", "cellserver-cellgate").Spec.Template.Spec

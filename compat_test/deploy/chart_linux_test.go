@@ -190,7 +190,7 @@ func TestChartChecksFiles(t *testing.T) {
 		{[]string{"--set=policies=api minute 100/fortnight", rules}, "policies.conf:1"},
 		{[]string{shippedPolicies, "--set=cellgate.rules=domian: api"}, "rules.yaml:1"},
 	} {
-		c := renderChart(t, row.values...)
+		c := renderChart(t, append(row.values, "--set=cellgate.trustedProxies=10.244.0.0/16")...)
 		job := c.find("Job", "cellserver-check")
 		if !strings.Contains(job.Metadata.Annotations["helm.sh/hook"], "pre-install,pre-upgrade") {
 			t.Errorf("the Job runs at %v", job.Metadata.Annotations)

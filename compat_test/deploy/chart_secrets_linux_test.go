@@ -153,7 +153,7 @@ check: {descriptors: [{entries: [{key: a, from: address}]}]}}`
 			r.renewCertificate()
 			// cellgate and the sync must follow both addresses and names, so each case takes one.
 			names := fmt.Sprint("--set=tls.announceHostnames=", mutual)
-			r.recreate(renderChart(t, shippedPolicies, rules, names, fmt.Sprint("--set=", withTLS, ",tls.requireClientCertificate=", mutual)))
+			r.recreate(renderChart(t, shippedPolicies, rules, names, "--set=cellgate.trustedProxies=10.244.0.0/16", fmt.Sprint("--set=", withTLS, ",tls.requireClientCertificate=", mutual)))
 
 			r.renewCertificate()
 			r.updateSecrets()

@@ -257,3 +257,35 @@ func TestSubchartTurnsDefaultsOff(t *testing.T) {
 		t.Errorf("networkPolicy: false leaves %v", left)
 	}
 }
+
+func TestChartGuessesNoProxies(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	const (
+		required, everyone = "Set cellgate.trustedProxies", "trusts every address"
+		byAddress          = "check: {descriptors: [{entries: [{key: a, from: Address}]}]}"
+		byPath             = "entries: [{key: a, from: path}]"
+	)
+	for _, row := range []struct{ rules, values, fault string }{
+		{byAddress, "", required},
+		{"check: {exempt: 10.0.0.1, descriptors: [{" + byPath + "}]}", "", required},
+		{"check: {descriptors: [{unless: {address: 10.0.0.1}, " + byPath + "}]}", "", required},
+		{"check: {descriptors: [{entries: [{key: a, header: X-User}]}]}", "", required},
+		{byAddress, "cellgate.trustedProxies=0.0.0.0/0", everyone},
+		{byAddress, `cellgate.trustedProxies=::/0\,10.0.0.1`, everyone},
+
+		{byAddress, "cellgate.trustedProxies=10.244.0.0/20", ""},
+		{byAddress, "cellgate.trustedProxies=none", ""},
+		{byAddress, "cellgate.env.CELLGATE_TRUSTED_PROXIES=10.0.0.1", ""},
+		{"descriptors: [{key: remote_address, rate_limit: {rule: 1/1s}}]", "", ""}, // for Envoy
+		{"check: {descriptors: [{" + byPath + "}]}", "", ""},
+		{"check: {descriptors: [{entries: [{key: a, header: X-User, default: none}]}]}", "", ""},
+		{"check: {descriptors: [{when: {headers: {x-user: '*'}}, entries: [{key: a, header: X-User}]}]}", "", ""},
+		{"check: {descriptors: [7, {when: a, entries: b}]}", "", ""}, // which the check Job reports
+	} {
+		_, err := helmTemplate(t, "--set-literal=cellgate.rules="+row.rules, "--set="+row.values)
+		if (err == nil) != (row.fault == "") || !strings.Contains(fmt.Sprint(err), row.fault) {
+			t.Errorf("%s with %q: got %v, want %q", row.rules, row.values, err, row.fault)
+		}
+	}
+}

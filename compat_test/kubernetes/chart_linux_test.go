@@ -17,7 +17,7 @@ const (
 	oldCommit = "5b619c79" // 0.7.0
 
 	upgrade = "helm upgrade cellserver deploy/chart --reset-then-reuse-values "
-	files   = "--set-file policies=deploy/policies.conf,cellgate.rules=deploy/cellgate/policy.yaml"
+	files   = "--set-file policies=deploy/policies.conf,cellgate.rules=deploy/cellgate/policy.yaml --set cellgate.trustedProxies=10.244.0.0/16"
 	names   = " -o jsonpath='{.items[*].metadata.name}'"
 )
 

@@ -69,8 +69,8 @@ func TestImages(t *testing.T) {
 
 	// That image has no shell, so cellgate is called from outside.
 	s.with(fmt.Sprint("PORT=", testenv.FreePort(t))).want(`
-		buildah run -v "$PWD/deploy/cellgate:/rules:ro" --env HOST=127.0.0.1 --env GRPC_HOST=127.0.0.1 --env DEBUG_HOST=127.0.0.1 \
-			--env PROMETHEUS_ADDR= cellgate /cellgate --rules /rules/rules.yaml --port $PORT --grpc-port 0 --debug-port 0 >&2 &
+		buildah run -v "$PWD/deploy/cellgate:/rules:ro" --env HOST=127.0.0.1 --env GRPC_HOST=127.0.0.1 --env USE_PROMETHEUS=false \
+			cellgate /cellgate --rules /rules/rules.yaml --port $PORT --grpc-port 0 --debug-port 0 >&2 &
 		trap "kill $!; wait" EXIT
 		until curl -s -o /dev/null 127.0.0.1:$PORT/healthcheck; do kill -0 $!; sleep 0.1; done
 		for _ in 1 2 3 4; do curl -s -o /dev/null -w '%{http_code}\n' 127.0.0.1:$PORT/check; done | xargs`, "200 200 200 429")

@@ -125,8 +125,9 @@ cellgate:
   # The rule file, which turns cellgate on: --set-file cellgate.rules=rules.yaml. false turns it off again.
   rules: null
   replicas: 2
-  # The pods' address range, and a load balancer's. If it lacks a proxy, all its clients count as one.
-  trustedProxies: 10.0.0.0/8
+  # The address ranges of your proxies and their load balancers, such as 10.244.0.0/16, or none. It is required if the
+  # rules' check section uses the client's address. A client inside these ranges can claim any address.
+  trustedProxies: ""
   # Further settings, such as CELLGATE_ON_FAILURE: closed
   env: {}
   # As for the servers, but with fixed ports. Proxies outside Kubernetes also need networkPolicy.extraIngress.

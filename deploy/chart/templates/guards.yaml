@@ -110,3 +110,14 @@ Several masters would cut off the clients of the Service {{ include "cellserver.
 {{- if and (kindIs "invalid" .Values.cellgate.rules) (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-cellgate")) }}
 {{- fail "These values have no cellgate.rules. Add --reset-then-reuse-values to keep cellgate, or --set cellgate.rules=false to remove it." }}
 {{- end }}
+
+{{- if .Values.cellgate.rules }}
+{{- $trusted := get (.Values.cellgate.env | default dict) "CELLGATE_TRUSTED_PROXIES" | default .Values.cellgate.trustedProxies | default "" | toString | trim }}
+{{- range .Values.cellgate.extraEnv }}{{ if eq .name "CELLGATE_TRUSTED_PROXIES" }}{{ $trusted = .value | default "valueFrom" }}{{ end }}{{ end }}
+{{- if and (not $trusted) (include "cellserver.checksAddress" .) }}
+{{- fail "The check section of cellgate.rules uses the client's address, also in place of a missing header. Set cellgate.trustedProxies to the address range of your proxies, or all their clients would share one limit. See docs/operate/cellgate.md." }}
+{{- end }}
+{{- if regexMatch `(?i)(/0|::ffff:[0-9a-f:.]+/96) *(,|$)` $trusted }}
+{{- fail "cellgate.trustedProxies trusts every address, so any client could choose its own. List only your proxies and load balancers." }}
+{{- end }}
+{{- end }}
