@@ -1,6 +1,6 @@
 // Lets compat_test/library/alike_test.go compare this package with the other libraries. It takes the
 // compiled package, a URL and a timeout, of which 0 is the default. Each line of its input is a step
-// of reservations.json, and gets a line in reply.
+// of reservations.json, and gets a line in reply. The steps in a list `together` run at the same time.
 import { createRequire } from 'node:module'
 import { createInterface } from 'node:readline'
 
@@ -22,6 +22,7 @@ async function decide({ key, check, wait, charge, reserve, as, tokens, id }) {
 }
 
 async function answer(step) {
+  if (step.together) return { together: await Promise.all(step.together.map(answer)) }
   if (step.settle) return reservations[step.settle].settle(step.cost).then(() => ({}))
   if (step.dropped) return { dropped }
   const { allowed, overLimit, error } = await decide(step)
