@@ -44,6 +44,7 @@ func (l *Limiter) Acquire(ctx context.Context, limits ...Limit) (*Permit, Decisi
 	r.acquiring = true
 	if r.Err = r.prepare(ctx, limits); r.Err == nil {
 		r.ask(ctx)
+		r.oweUsage()
 	}
 	if !r.Allowed && r.permit != nil {
 		r.permit.Release()
@@ -110,7 +111,7 @@ func (r *request) askPermits(ctx context.Context) (cancelled bool) {
 		calls[n] = r.remote.command("CL.ACQUIRE")
 		calls[n].Args = append(calls[n].Args, string(it.key), strconv.FormatInt(it.rule.Capacity(), 10),
 			strconv.FormatInt(r.Limits[i].TTL.Milliseconds(), 10), r.permit.id)
-		r.startCall(calls[n])
+		r.startCall(ctx, calls[n])
 	}
 	for n, i := range indexes {
 		switch err := r.receivePermit(ctx, i, calls[n]); {
@@ -151,7 +152,7 @@ func (r *request) failPermit(i int, err error) {
 	if r.Err == nil {
 		r.Err = err
 	}
-	switch s := &r.Limits[i]; s.OnFailure {
+	switch s := &r.Limits[i]; r.failureMode(s) {
 	case FailLocal:
 		r.acquireLocally(i)
 	case FailOpen:

@@ -155,14 +155,14 @@ func TestUnansweredAcquireIsReleased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore()
 		l, _ := f.limiter(t, Config{})
-		f.set(func() { f.latency = 20 * time.Millisecond })
+		f.set(func() { f.latency = 200 * time.Millisecond })
 		ending, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
 		if permit, d := l.Acquire(ending, exports); permit != nil || d.Allowed || d.Err != context.DeadlineExceeded {
 			t.Errorf("got %s, %v", summary(d), d.Err)
 		}
 		permit := wantPermit(t, l, "allowed by local, 1 left, error", exports)
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(time.Second)
 		f.wantHeld(t, 0)
 		if got := fmt.Sprint(f.received()); strings.Count(got, "CL.ACQUIRE") != 2 || strings.Count(got, "CL.RELEASE") != 2 {
 			t.Errorf("sent %s", got)

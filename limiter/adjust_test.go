@@ -82,7 +82,7 @@ func TestRefundThatIsStillQueuedAtTheWindowsEndIsDropped(t *testing.T) {
 func TestSettleWhileTheStoreIsAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore()
-		l, _ := f.limiter(t, Config{})
+		l, _ := f.limiter(t, Config{Timeout: 5 * time.Millisecond}) // so that the breaker stays closed
 		byStore := l.Allow(t.Context(), daily)
 		f.stop(fakeAddr)
 		byLocal := l.Allow(t.Context(), daily)
@@ -102,8 +102,8 @@ func TestSettleWhileTheStoreIsAway(t *testing.T) {
 			t.Errorf("the store has charged %d, want 22", got)
 		}
 		time.Sleep(time.Second)
-		if got := f.used(daily); got != 31 { // and the rest of that call's cost
-			t.Errorf("the store has charged %d, want 31", got)
+		if got := f.used(daily); got != 32 { // the rest of that call's cost, and the call that was never sent
+			t.Errorf("the store has charged %d, want 32", got)
 		}
 	})
 }

@@ -64,7 +64,7 @@ func TestCostsReachASlowStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore()
 		l, r := f.limiter(t, Config{})
-		f.set(func() { f.latency = 20 * time.Millisecond })
+		f.set(func() { f.latency = 200 * time.Millisecond })
 		callFor(l, time.Second, ample)
 		l.Debit(t.Context(), costing(daily, 30))
 		callFor(l, time.Second, ample)

@@ -43,7 +43,7 @@ func (l *Limiter) ChargeOnce(ctx context.Context, id string, limit LimitOrPolicy
 	case r.rules > 0 && r.refuseIfZero(0):
 		r.conclude()
 	default:
-		r.timeout = max(l.config.Timeout, l.policyTimeout(ctx))
+		r.timeout = l.timeoutWithin(ctx, l.config.PolicyTimeout)
 		r.chargeOnce(tokens, chargeID)
 	}
 	r.policies = nil // there is nothing to settle

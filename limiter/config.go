@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Config configures a Limiter. The zero Config decides in process.
+// Config configures a Limiter. The zero Config decides in process, and logs a warning that it does.
 type Config struct {
 	// URL locates the store. If it is empty, limits hold for this Limiter alone, and exactly: Lease,
 	// Split and the failure modes then have nothing to do, and a Policy is its Fallback.
@@ -31,8 +31,9 @@ type Config struct {
 	TLS *tls.Config
 
 	// Timeout is how long the store may take before a call's failure mode applies. It should be
-	// several times the network's round trip. The default is 5 ms, or 500 ms for a call with a limit
-	// that is FailClosed. A call that waits has [Limiter.Wait]'s default.
+	// several times the network's round trip. The default is 100 ms, or 500 ms for a call with a limit
+	// that is FailClosed, but at most half of the time that the call's context has left. A call that
+	// waits has [Limiter.Wait]'s default.
 	//
 	// The time that this process takes to send a command and to read its reply does not count, up to
 	// a second. So a process that is short of CPU keeps using the store. If the store closes a
@@ -42,7 +43,7 @@ type Config struct {
 
 	// PolicyTimeout extends Timeout for a call with a Policy, a reservation and a charge with an ID. A
 	// decision or a charge uses at most half of the time that its context has left. The default is Timeout
-	// if that is set, and otherwise 100 ms, which suits a store in another zone.
+	// if that is set, and otherwise 100 ms.
 	PolicyTimeout time.Duration
 
 	// ConnectTimeout bounds an attempt to connect, and how long New blocks. By default New blocks for
@@ -122,6 +123,12 @@ type ChargeObserver interface {
 }
 
 const (
+	// defaultTimeout suits a store in another zone, or one that waits for its disk.
+	defaultTimeout = 100 * time.Millisecond
+
+	// defaultLeastTimeout is what remains of the default Timeout for a call whose context is about to end.
+	defaultLeastTimeout = 5 * time.Millisecond
+
 	// defaultClosedTimeout is the default Timeout of a call that would otherwise be refused.
 	defaultClosedTimeout = 500 * time.Millisecond
 
@@ -134,8 +141,8 @@ const (
 )
 
 func (c *Config) setDefaults() {
-	c.PolicyTimeout = cmp.Or(c.PolicyTimeout, c.Timeout, 100*time.Millisecond)
-	c.Timeout = cmp.Or(c.Timeout, 5*time.Millisecond)
+	c.PolicyTimeout = cmp.Or(c.PolicyTimeout, c.Timeout, defaultTimeout)
+	c.Timeout = cmp.Or(c.Timeout, min(c.PolicyTimeout, defaultTimeout))
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, min(max(defaultConnectTimeout, c.PolicyTimeout), time.Hour))
 	c.Prefix = cmp.Or(c.Prefix, defaultPrefix)
 	c.LocalShare = cmp.Or(c.LocalShare, 1)

@@ -25,7 +25,7 @@ type payee interface {
 // perform does what a correction says.
 func (l *Limiter) perform(c account.Correction, to payee) (err error) {
 	if c.Keep != (account.Debt{}) && l.remote != nil {
-		l.outbox.Owe(c.Keep, to.charge(1, c.Keep.Period), to.charge(-1, c.Keep.Period))
+		l.outbox.Owe(c.Keep, nil, to.charge(1, c.Keep.Period), to.charge(-1, c.Keep.Period))
 	}
 	if c.Send != 0 {
 		var standIn bool

@@ -12,6 +12,7 @@ type costSheet []costLine
 type costLine struct {
 	name     string
 	isPolicy bool
+	isPlace  bool // the call itself shows that it is on requests in flight
 	estimate int64
 	given    bool  // the estimate is not the default
 	cost     int64 // the estimate, until something is reported
@@ -22,11 +23,17 @@ func newCostSheet(c *mixedCall) costSheet {
 	sheet := make(costSheet, len(c.isPolicy))
 	for i := range c.all.Limits {
 		s := &c.all.Limits[i]
-		sheet[s.position] = costLine{name: s.Name, estimate: s.Cost, given: c.limits[i].Cost != 0, cost: s.Cost}
+		sheet[s.position] = costLine{
+			name: s.Name, isPlace: s.Algorithm == Concurrency,
+			estimate: s.Cost, given: c.limits[i].Cost != 0, cost: s.Cost,
+		}
 	}
 	for i := range c.all.policies {
 		p := &c.all.policies[i]
-		sheet[p.position] = costLine{name: p.Name, isPolicy: true, estimate: p.Cost, given: c.policies[i].Cost != 0, cost: p.Cost}
+		sheet[p.position] = costLine{
+			name: p.Name, isPolicy: true, isPlace: p.fallsBackOnPlaces(),
+			estimate: p.Cost, given: c.policies[i].Cost != 0, cost: p.Cost,
+		}
 	}
 	return sheet
 }
@@ -49,9 +56,9 @@ func (sheet costSheet) positionsOf(tokens int64, names []string) (positions []in
 		switch {
 		case len(names) > 0 && !slices.ContainsFunc(names, line.isNamed):
 		case len(names) == 0 && line.rank() < rank:
-		case len(names) == 0 && len(positions) > 0 && line.estimate != sheet[positions[0]].estimate:
+		case len(names) == 0 && len(positions) > 0 && line.name != sheet[positions[0]].name:
 			first := sheet[positions[0]].name
-			return nil, fmt.Errorf("limiter: the estimates for %q and %q differ, so name the limit, as in Add(%d, %q)",
+			return nil, fmt.Errorf("limiter: both %q and %q could take the cost, so name the limit, as in Add(%d, %q)",
 				first, line.name, tokens, sheet.largest())
 		default:
 			positions = append(positions, i)
@@ -63,6 +70,8 @@ func (sheet costSheet) positionsOf(tokens int64, names []string) (positions []in
 // rank is highest for the lines that a cost without a name goes to. The others count the call itself.
 func (line costLine) rank() int {
 	switch {
+	case line.isPlace:
+		return -1
 	case line.estimate != 1:
 		return 2
 	case line.given:

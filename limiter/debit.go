@@ -43,7 +43,7 @@ func (l *Limiter) transfer(ctx context.Context, limits []Limit, sign int64) Deci
 	if l.remote == nil {
 		r.decideAllLocally()
 	} else {
-		r.transferInStore(sign)
+		r.transferInStore(sign, r.start+l.timeoutWithin(ctx, l.config.Timeout))
 	}
 	for _, i := range r.inLocal {
 		r.transferLocally(i, sign, 0)
@@ -52,7 +52,7 @@ func (l *Limiter) transfer(ctx context.Context, limits []Limit, sign int64) Deci
 	return r.Decision
 }
 
-func (r *request) transferInStore(sign int64) {
+func (r *request) transferInStore(sign int64, deadline time.Duration) {
 	sendings := make([]outbox.Sending, len(r.items))
 	for i := range r.items {
 		s, it := &r.Limits[i], &r.items[i]
@@ -67,7 +67,7 @@ func (r *request) transferInStore(sign int64) {
 			continue
 		}
 		s, it := &r.Limits[i], &r.items[i]
-		answer, err := replyTo(sending, r.start+r.config.Timeout)
+		answer, err := replyTo(sending, deadline)
 		if err != nil {
 			r.fail(i, err)
 			continue

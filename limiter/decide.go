@@ -73,6 +73,7 @@ type mixedCall struct {
 	limiter   *Limiter
 	id        string
 	reserving bool
+	waits     bool          // as in a request
 	timeout   time.Duration // the least that each step has
 	undoFunc  *undo.Func    // nil unless the caller may take the call back
 	limits    []Limit
@@ -191,6 +192,9 @@ func (c *mixedCall) askInSteps(ctx context.Context) {
 			return
 		}
 	}
+	if !c.reserving {
+		c.oweUsage()
+	}
 }
 
 func (c *mixedCall) undo() (err error) {
@@ -203,9 +207,9 @@ func (c *mixedCall) undo() (err error) {
 func (c *mixedCall) newStep(ctx context.Context, members uint64) *step {
 	all := c.all
 	r := c.limiter.newRequest(c.limiter.now(), 0)
-	r.members, r.timeout, r.acquiring = members, all.timeout, c.reserving
+	r.members, r.timeout, r.acquiring, r.waits = members, all.timeout, c.reserving, c.waits
 	if c.reserving || len(c.policies) > 0 {
-		r.timeout = max(r.timeout, r.policyTimeout(ctx))
+		r.timeout = max(r.timeout, r.config.PolicyTimeout)
 	}
 	for i := range all.Limits {
 		if r.has(all.Limits[i].position) {

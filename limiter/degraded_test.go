@@ -15,7 +15,7 @@ func TestFailClosedWaitsForASlowStore(t *testing.T) {
 		f := newFakeStore()
 		l, r := f.limiter(t, Config{})
 		hasty, _ := f.limiter(t, Config{Timeout: 5 * time.Millisecond})
-		f.set(func() { f.latency = 20 * time.Millisecond })
+		f.set(func() { f.latency = 200 * time.Millisecond })
 		if got := admitted(l, 8, login); got != 5 {
 			t.Errorf("%d of 8 logins passed, want 5", got)
 		}
@@ -24,7 +24,7 @@ func TestFailClosedWaitsForASlowStore(t *testing.T) {
 
 		// Other limits open the breaker. The logins go on, and do not close it.
 		go callFor(l, 10*time.Second, ample)
-		for range 200 {
+		for range 20 {
 			permit, d := l.Acquire(t.Context(), failing(ample, FailClosed), failing(exports, FailClosed))
 			if permit.Release(); d.Source != SourceStore {
 				t.Fatalf("got %s, %v", summary(d), d.Err)
@@ -59,7 +59,7 @@ func TestFailClosedStopsWaitingForASilentStore(t *testing.T) {
 
 func TestPermitsPassTheBreaker(t *testing.T) {
 	for name, fault := range map[string]func(*fakeStore){
-		"slow": func(f *fakeStore) { f.latency = 20 * time.Millisecond },
+		"slow": func(f *fakeStore) { f.latency = 200 * time.Millisecond },
 		"failing": func(f *fakeStore) {
 			f.intercept = func(_ string, args []string) string {
 				return map[string]string{"CL.PTHROTTLE": "-MISCONF", "CL.ACQUIRE": "-MISCONF"}[args[0]]
@@ -74,7 +74,7 @@ func TestPermitsPassTheBreaker(t *testing.T) {
 				f.set(func() { fault(f) })
 				callFor(l, 2*exports.TTL, ample)
 				released.Release()
-				callFor(l, 50*time.Millisecond, ample)
+				callFor(l, 500*time.Millisecond, ample)
 				if f.wantHeld(t, 1); isLost(kept) || isLost(released) {
 					t.Error("a permit is lost")
 				}

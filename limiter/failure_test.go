@@ -47,7 +47,9 @@ func TestFailureModes(t *testing.T) {
 				wantDecision(t, l.Allow(t.Context(), failing(hourly, FailClosed)), "failed by fail_closed, error")
 				wantDecision(t, l.Allow(t.Context(), failing(hourly, FailOpen)), "allowed by fail_open, error")
 				wantDecision(t, l.Allow(t.Context(), daily), "allowed by local, 24 left, error")
-				r.wantHealth(t)
+				if name != "stopped" { // whose three failures span enough time
+					r.wantHealth(t)
+				}
 
 				if _, took := callFor(l, 10*time.Second, ample); took != 0 {
 					t.Errorf("a call takes %v with the breaker open", took)
@@ -106,7 +108,7 @@ func TestTimeoutKeepsTheConnection(t *testing.T) {
 			})
 		}
 		calls.Wait()
-		if took := time.Since(start); took != 5*time.Millisecond {
+		if took := time.Since(start); took != defaultTimeout {
 			t.Errorf("the calls took %v", took)
 		}
 		f.resume()
@@ -118,15 +120,16 @@ func TestTimeoutKeepsTheConnection(t *testing.T) {
 	})
 }
 
-func TestCallsThatTimedOutUnsentAreNotCharged(t *testing.T) {
+func TestCallsThatTimedOutUnsentAreNotSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore()
-		l, _ := f.limiter(t, Config{})
+		l, _ := f.limiter(t, Config{Timeout: 5 * time.Millisecond})
+		short := Limit{Name: "short", Count: 1e6, Period: time.Hour, Algorithm: Window}
 		f.stop(fakeAddr)
-		callFor(l, 2*time.Second, ample)
+		callFor(l, 2*time.Second, short)
 		f.resume()
 		synctest.Wait()
-		if used := f.used(ample); used != 16 { // a batch of one from each sender
+		if used := f.used(short); used != 16 { // a batch of one from each sender
 			t.Errorf("%d calls were charged, want 16", used)
 		}
 	})
@@ -206,7 +209,7 @@ func TestCheckIsRepeatedOnlyOnce(t *testing.T) {
 }
 
 // A new master takes longer than the timeout to answer a handshake. One that never does holds calls up
-// for half a second, or for half of their time.
+// for half a second, or for three quarters of their time.
 func TestCallsWaitForTheNextConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakeStore()
@@ -222,9 +225,9 @@ func TestCallsWaitForTheNextConnection(t *testing.T) {
 
 		hangUp()
 		start := time.Now()
-		for _, c := range []struct{ timeoutMs, endsMs int64 }{{105, 55}, {0, 500}, {0, 505}} {
+		for _, c := range []struct{ timeoutMs, endsMs int64 }{{104, 78}, {0, 500}, {0, 600}} {
 			d := l.Allow(sharedWait{TimeoutMs: c.timeoutMs}.context(t), failing(hourly, FailOpen))
-			if took := time.Since(start); d.Source != SourceFailOpen || took != inMs(c.endsMs) {
+			if took := time.Since(start); d.Source != SourceFailOpen || took.Round(time.Millisecond) != inMs(c.endsMs) {
 				t.Errorf("%+v is %s after %v", c, summary(d), took)
 			}
 		}
@@ -393,8 +396,8 @@ func TestEachMasterHasItsOwnBreaker(t *testing.T) {
 
 		// A replica takes over. Nothing redirects the calls, so the Limiter has to ask.
 		f.set(func() { f.masters[0] = "c:1" })
-		time.Sleep(300 * time.Millisecond)
-		wantDecision(t, l.Allow(t.Context(), atA), "allowed by store, 99 left")
+		time.Sleep(time.Second)
+		wantDecision(t, l.Allow(t.Context(), atA), "allowed by store, 94 left") // with the five calls of the outage
 		time.Sleep(2 * time.Second)
 		r.wantHealth(t, "a:1 false", "a:1 true")
 	})

@@ -28,20 +28,22 @@ import (
 // A fakeStore is the server's engine behind in-memory connections, so that tests can run on the
 // clock of testing/synctest. compat_test/library has the tests with real servers.
 type fakeStore struct {
-	mu        sync.Mutex
-	hasher    keyspace.Hasher
-	engine    *engine.Engine
-	masters   []string // of a cluster, with equal ranges of slots; nil for a single server
-	moved     map[int]string
-	stopped   map[string]chan struct{} // closed when the server goes on
-	down      bool                     // connections are refused
-	gone      string                   // and by this server
-	latency   time.Duration
-	intercept func(addr string, args []string) (reply string) // "" to execute the command
-	commands  []string                                        // those with keys that were received
-	dialed    func(addr string)                               // if set, it is told of each connection
-	dials     int
-	conns     []net.Conn
+	mu         sync.Mutex
+	hasher     keyspace.Hasher
+	engine     *engine.Engine
+	masters    []string // of a cluster, with equal ranges of slots; nil for a single server
+	moved      map[int]string
+	stopped    map[string]chan struct{} // closed when the server goes on
+	down       bool                     // connections are refused
+	gone       string                   // and by this server
+	loginError string                   // if set, the reply to each handshake
+	latency    time.Duration
+	intercept  func(addr string, args []string) (reply string) // "" to execute the command
+	commands   []string                                        // those with keys that were received
+	dialed     func(addr string)                               // if set, it is told of each connection
+	dials      int
+	conns      []net.Conn
+	dismissed  sync.Map // the conns that have had the closing notice
 }
 
 const fakeAddr = "a:1"
@@ -96,6 +98,17 @@ func (f *fakeStore) answerAll(reply string) {
 
 func (f *fakeStore) cutConnections() {
 	for _, conn := range f.conns {
+		conn.Close()
+	}
+}
+
+// closeAsPlanned ends the connections of a stopped server with the closing notice, and runs none of their commands.
+func (f *fakeStore) closeAsPlanned() {
+	var conns []net.Conn
+	f.set(func() { conns, f.conns = f.conns, nil })
+	for _, conn := range conns {
+		f.dismissed.Store(conn, true)
+		conn.Write([]byte(">1\r\n+closing\r\n"))
 		conn.Close()
 	}
 }
@@ -181,6 +194,9 @@ func (f *fakeStore) dial(addr string) (net.Conn, error) {
 			if f.set(func() { resumed = f.stopped[addr] }); resumed != nil {
 				<-resumed
 			}
+			if _, isDismissed := f.dismissed.Load(server); isDismissed {
+				continue
+			}
 			server.Write([]byte(f.answer(addr, c.args, asking)))
 			asking = c.args[0] == "ASKING"
 		}
@@ -193,6 +209,9 @@ func (f *fakeStore) answer(addr string, args []string, asking bool) string {
 	defer f.mu.Unlock()
 	switch args[0] {
 	case "HELLO":
+		if f.loginError != "" {
+			return "-" + f.loginError + "\r\n"
+		}
 		mode := "standalone"
 		if f.masters != nil {
 			mode = "cluster"

@@ -137,7 +137,7 @@ func TestSeveralLeasesShareOneTimeout(t *testing.T) {
 		admitted(l, 7, limits...)
 		f.stop(fakeAddr)
 		start := time.Now()
-		if d := l.Allow(t.Context(), limits...); d.Source != SourceLocal || time.Since(start) != 5*time.Millisecond {
+		if d := l.Allow(t.Context(), limits...); d.Source != SourceLocal || time.Since(start) != defaultTimeout {
 			t.Errorf("got %s in %v", summary(d), time.Since(start))
 		}
 	})

@@ -33,6 +33,9 @@ var (
 	// algorithm. Redis with redis-cell decides on one GCRA limit at a time, without Lease, Settle,
 	// Debit or Credit.
 	ErrUnsupported = store.ErrUnsupported
+
+	// ErrLogin is wrapped by [Limiter.LoginError], and by the error of the calls that are made meanwhile.
+	ErrLogin = store.ErrLogin
 )
 
 // sweepInterval is how often keys whose limits are full again are freed from the local table.
@@ -43,6 +46,7 @@ const sweepInterval = time.Second
 type Limiter struct {
 	config        Config
 	closedTimeout time.Duration // replaces Timeout for calls that fail closed
+	leastTimeout  time.Duration // that a call gets, however soon its context ends
 
 	epoch    time.Time // instants are durations since then, by the monotonic clock
 	seed     maphash.Seed
@@ -77,12 +81,13 @@ type Limiter struct {
 
 // New returns a Limiter, which must be closed after use. It blocks until it has connected, for at
 // most a second or ConnectTimeout. Only a faulty Config is an error: if the store is down, the Limiter
-// starts with its failure modes and connects when it can.
+// starts with its failure modes and connects when it can. For a wrong password, see [Limiter.LoginError].
 func New(config Config) (*Limiter, error) { return newLimiter(config, nil) }
 
 // newLimiter is New with a replacement for the network, for tests.
 func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limiter, error) {
 	closedTimeout := cmp.Or(config.Timeout, defaultClosedTimeout)
+	leastTimeout := cmp.Or(config.Timeout, defaultLeastTimeout)
 	startTimeout := cmp.Or(config.ConnectTimeout, defaultConnectTimeout)
 	config.setDefaults()
 	err := config.validate()
@@ -101,7 +106,8 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 	}
 	if watch != nil { // a busy machine must not fail a test
 		config.Timeout, config.PolicyTimeout, config.ConnectTimeout = time.Minute, time.Minute, time.Minute
-		closedTimeout, startTimeout, config.DisableDenyCache = time.Minute, time.Minute, true
+		closedTimeout, leastTimeout, startTimeout = time.Minute, time.Minute, time.Minute
+		config.DisableDenyCache = true
 	}
 	tableBytes := config.MaxLocalBytes
 	if config.URL != "" {
@@ -110,6 +116,7 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 	l := &Limiter{
 		config:        config,
 		closedTimeout: closedTimeout,
+		leastTimeout:  min(leastTimeout, config.Timeout),
 		epoch:         time.Now(),
 		seed:          maphash.MakeSeed(),
 		local:         local.New(tableBytes),
@@ -124,29 +131,43 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 		if !config.DisableDenyCache {
 			l.denied = new(denycache.Cache)
 		}
-		l.leases = lease.NewTable(l.now, config.Timeout/2)
+		l.leases = lease.NewTable(l.now, l.leastTimeout/2)
 		l.turns = new([1024]atomic.Uint32)
 		l.remote = &remote{epoch: l.epoch, log: l.log}
 		l.remote.rejected.Changed = func(name string, cause error) { l.healthChanged("policy "+name, cause) }
 		l.remote.failedCalls.Changed = func(cause error) { l.healthChanged("some calls", cause) }
 		l.remote.client = store.Open(store.Options{
-			Target:         target,
-			TLSConfig:      config.TLS,
-			Timeout:        config.Timeout,
-			LongTimeout:    max(closedTimeout, config.PolicyTimeout),
-			StartTimeout:   startTimeout,
-			ConnectTimeout: config.ConnectTimeout,
-			DeadTimeout:    3 * l.longTimeout(),
-			MaxPending:     config.MaxPending,
-			OnHealth:       l.masterChanged,
-			Dial:           dial,
+			Target:          target,
+			TLSConfig:       config.TLS,
+			Timeout:         config.Timeout,
+			LeastTimeout:    l.leastTimeout,
+			LongTimeout:     max(closedTimeout, config.PolicyTimeout),
+			StartTimeout:    startTimeout,
+			ConnectTimeout:  config.ConnectTimeout,
+			DeadTimeout:     3 * l.longTimeout(),
+			MaxPending:      config.MaxPending,
+			OnHealth:        l.masterChanged,
+			OnLoginRejected: l.log.loginRejected,
+			Dial:            dial,
 		})
 		l.remote.lifetime, l.remote.abort = context.WithCancel(context.Background())
 		l.outbox = l.newOutbox()
 		l.background.Go(func() { l.every(outbox.FlushInterval, l.outbox.Flush) })
+	} else {
+		l.log.withoutURL()
 	}
 	l.background.Go(func() { l.every(sweepInterval, l.sweep) })
 	return l, nil
+}
+
+// LoginError returns why the store has rejected the URL's user, password or database, unless that login has
+// ever worked. Such a mistake is no outage, so the Limiter refuses all calls that do not fail open. Call
+// LoginError after New to stop a program that could only refuse.
+func (l *Limiter) LoginError() error {
+	if l.remote == nil {
+		return nil
+	}
+	return l.remote.client.LoginError()
 }
 
 func (l *Limiter) sweep() {
@@ -163,9 +184,10 @@ func (l *Limiter) sweep() {
 // up to 64, each with a name or key of its own.
 //
 // It gives the store [Config.Timeout] to answer, and then decides by each limit's failure mode.
-// The store may still charge a call that timed out, once. If it closes the connection, as in a handover,
-// the call is sent once more, and so may count twice if that was a crash. A call with an invalid limit, or
-// whose context ends before the store has answered, is refused.
+// The store may still charge a call that timed out, once. What a failure mode allows under a limit of over
+// an hour is charged when the store is back. If the connection breaks, the call is sent once more, and so may
+// count twice after a crash. A call with an invalid limit, or whose context ends before the store has
+// answered, is refused.
 //
 // In a cluster, limits with different Keys, and limits with Split, are checked one after the other, each
 // with the whole timeout. The first refusal stops the rest, and the earlier ones are refunded. A
@@ -207,10 +229,10 @@ func (l *Limiter) longTimeout() time.Duration {
 	return max(l.config.PolicyTimeout, l.config.ConnectTimeout)
 }
 
-// policyTimeout leaves half of the time until the deadline of ctx, since a call whose context ends is
-// refused, whatever its failure mode.
-func (l *Limiter) policyTimeout(ctx context.Context) time.Duration {
-	return min(l.config.PolicyTimeout, longestWait(ctx)/2)
+// timeoutWithin shortens a timeout to half of the time until the deadline of ctx, since a call whose
+// context ends is refused, whatever its failure mode.
+func (l *Limiter) timeoutWithin(ctx context.Context, timeout time.Duration) time.Duration {
+	return max(l.leastTimeout, min(timeout, longestWait(ctx)/2))
 }
 
 // every calls work at an interval, until the Limiter is closed.

@@ -31,7 +31,7 @@ type logger struct {
 
 	nextInvalid, nextRejected, nextNoRoom, nextDropped, nextPlaceLost atomic.Int64 // instants before which these are not logged again
 
-	toldOfTriples, toldOfLost, toldOfSchedule, toldOfBareCost atomic.Bool
+	toldOfTriples, toldOfLost, toldOfSchedule atomic.Bool
 }
 
 func newLogger(to *slog.Logger) *logger {
@@ -92,6 +92,14 @@ func (l *logger) health(addr string, cause error) {
 	}
 }
 
+func (l *logger) withoutURL() {
+	l.log(slog.LevelWarn, "limiter: the URL is empty, so this process counts on its own and shares no limit with others")
+}
+
+func (l *logger) loginRejected(cause error) {
+	l.log(slog.LevelError, "limiter: refusing all calls that do not fail open, until the login works", "error", cause)
+}
+
 func (l *logger) invalid(now time.Duration, err error) {
 	l.watch.Fault(err)
 	if due(&l.nextInvalid, now) {
@@ -143,13 +151,6 @@ func (l *logger) lacksSchedule(err error) {
 	if !l.toldOfSchedule.Swap(true) {
 		l.log(slog.LevelWarn, "limiter: waiting calls keep their order only within this process, since the store "+
 			"lacks CL.PSCHEDULE, or the ACL user may not run it", "error", err)
-	}
-}
-
-func (l *logger) bareCost(name, other string) {
-	if !l.toldOfBareCost.Swap(true) {
-		l.log(slog.LevelWarn, "limiter: a cost without a name goes to several limits; name those that it is for",
-			"limit", name, "other", other)
 	}
 }
 

@@ -29,7 +29,7 @@ func TestSharedCounterIsLoggedOnce(t *testing.T) {
 }
 
 func TestDistantStoreIsToldFromASilentOne(t *testing.T) {
-	for latency, want := range map[time.Duration]int{time.Millisecond: 0, 60 * time.Millisecond: 1} {
+	for latency, want := range map[time.Duration]int{time.Millisecond: 0, 160 * time.Millisecond: 1} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFakeStore()
 			f.latency = latency
@@ -37,9 +37,9 @@ func TestDistantStoreIsToldFromASilentOne(t *testing.T) {
 			if want == 0 {
 				f.stop(fakeAddr)
 			}
-			callFor(l, 200*time.Millisecond, ample)
+			callFor(l, time.Second, ample)
 			r.wantHealth(t, "a:1 false")
-			if r.logged("timeout of 5ms: a round trip to this server takes 60ms, so raise the timeout") != want || r.logged("raise") != want {
+			if r.logged("timeout of 100ms: a round trip to this server takes 160ms, so raise the timeout") != want || r.logged("raise") != want {
 				t.Errorf("%v away, the log is %s", latency, &r.log)
 			}
 		})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"maps"
 	"os"
@@ -29,6 +30,7 @@ type outageFile struct {
 	Scenarios []struct {
 		About      string
 		LocalShare float64 `json:"local_share"`
+		LoginError string  `json:"login_error"`
 		Steps      []outageStep
 	}
 }
@@ -36,6 +38,8 @@ type outageFile struct {
 type outageStep struct {
 	Store, Reply, Error           string
 	ErrorFor                      string `json:"error_for"`
+	LoginError                    string `json:"login_error"`
+	ErrorText                     string `json:"error_text"`
 	NoTickets                     bool   `json:"no_tickets"`
 	AdvanceMs                     int64  `json:"advance_ms"`
 	Check, Reserve, Charge, Reset []string
@@ -96,6 +100,7 @@ func TestSharedOutages(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				time.Sleep(time.Until(time.UnixMilli(file.NowMs)))
 				r := &outageRun{t: t, file: &file, store: newFakeStore(), dropped: map[string]int64{}, tickets: map[string]bool{}}
+				r.store.loginError = scenario.LoginError
 				r.limiter, err = newLimiter(Config{
 					URL: "redis://" + fakeAddr, LocalShare: scenario.LocalShare, MaxLocalBytes: minLocalBytes,
 					Logger: slog.New(slog.DiscardHandler), Observer: r,
@@ -218,6 +223,9 @@ func (r *outageRun) setStore(step outageStep) {
 	default:
 		f.set(func() {
 			f.down, f.intercept = false, func(_ string, args []string) string { return r.answer(step, args) }
+			if f.loginError = step.LoginError; f.loginError != "" {
+				f.cutConnections()
+			}
 		})
 		f.resume()
 		time.Sleep(1500 * time.Millisecond) // to connect, and for the breaker and the outbox
@@ -285,6 +293,7 @@ func (r *outageRun) wantDecision(step outageStep, d Decision, allowed int) {
 	wait := cmp.Or(d.RetryAfter.Milliseconds(), -1)
 	if step.Allowed != nil && allowed != *step.Allowed ||
 		step.Outcome != "" && outcome != step.Outcome ||
+		!strings.Contains(fmt.Sprint(d.Err), step.ErrorText) ||
 		step.Source != "" && d.Source.String() != step.Source ||
 		step.Remaining != nil && d.Limits[d.Decisive].Remaining != *step.Remaining ||
 		step.RetryAfterMs != nil && (wait > *step.RetryAfterMs || wait < *step.RetryAfterMs-r.file.SlackMs) {

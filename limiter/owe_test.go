@@ -28,8 +28,8 @@ func TestLateReplySettlesEachLimitOfACall(t *testing.T) {
 
 func TestCloseWaitsForLateReplies(t *testing.T) {
 	for latency, want := range map[time.Duration]struct{ used, dropped int64 }{
-		60 * time.Millisecond: {50, 0},
-		30 * time.Second:      {0, 50},
+		160 * time.Millisecond: {50, 0},
+		30 * time.Second:       {0, 50},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFakeStore()

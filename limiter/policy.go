@@ -136,7 +136,7 @@ func (r *request) check(ctx context.Context) (decided bool) {
 			return false
 		}
 	}
-	r.timeout = max(r.timeout, r.policyTimeout(ctx))
+	r.timeout = max(r.timeout, r.config.PolicyTimeout)
 	r.Err = r.checkInStore(ctx)
 	switch {
 	case r.Err == nil:
@@ -148,6 +148,7 @@ func (r *request) check(ctx context.Context) (decided bool) {
 		r.checkWithoutStore()
 	}
 	r.refundLate()
+	r.oweUsage()
 	return true
 }
 

@@ -48,7 +48,7 @@ func (l *Limiter) ChargeAgo(ctx context.Context, id string, policy Policy, token
 		r.reportOnly(&r.policies[0])
 		r.log.invalid(r.start, r.Err)
 	default:
-		r.timeout = max(l.config.Timeout, l.policyTimeout(ctx))
+		r.timeout = l.timeoutWithin(ctx, l.config.PolicyTimeout)
 		r.charge(tokens, age)
 	}
 	r.policies = nil // there is nothing to settle

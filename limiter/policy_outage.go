@@ -73,6 +73,17 @@ func (p *policyCall) fallbackStatus(lim Limit) Status {
 	return p.status(lim, "")
 }
 
+// usesFallback reports whether the Fallback stands in for a policy whose limits are unknown.
+func (r *request) usesFallback(p *policyCall) bool {
+	switch {
+	case len(p.Fallback) == 0, p.fallsBackOnPlaces() && !r.acquiring:
+		return false
+	case p.OnFailure == FailOpen: // a rejected login would make its Fallback refuse
+		return r.LoginError() == nil
+	}
+	return r.remote == nil || p.OnFailure != FailClosed
+}
+
 // addStandIns gives the request the limits that stand in for its policies, and applies the failure
 // modes of all. It reports false, and refuses the call, if they are more than a call can have.
 func (r *request) addStandIns() (ok bool) {
@@ -83,7 +94,7 @@ func (r *request) addStandIns() (ok bool) {
 			for _, lim := range p.last.Rules.limits {
 				r.Limits = append(r.Limits, p.status(lim.Limit, lim.text))
 			}
-		case len(p.Fallback) > 0 && (r.acquiring || !p.fallsBackOnPlaces()) && (r.remote == nil || p.OnFailure != FailClosed):
+		case r.usesFallback(p):
 			for _, lim := range p.Fallback {
 				r.Limits = append(r.Limits, p.fallbackStatus(lim))
 			}

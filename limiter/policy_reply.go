@@ -36,7 +36,7 @@ func (r *request) checkInStore(ctx context.Context) error {
 		p := &r.policies[i]
 		call.Args = append(call.Args, p.argument(), strconv.FormatInt(p.Cost, 10))
 	}
-	r.startCall(call)
+	r.startCall(ctx, call)
 	integers, err := r.remote.wait(ctx, call, r.deadline(), store.PolicyIntegers)
 	if err != nil {
 		r.recordFailure(outbox.DoubtAbout(call, r.start))

@@ -31,6 +31,7 @@ type request struct {
 
 	uncached  bool    // the deny cache is not asked
 	acquiring bool    // the call may have Concurrency limits
+	waits     bool    // the call is tried again after a refusal, which therefore must start no ban
 	permit    *Permit // has the places taken of those
 
 	groups    []group
@@ -67,6 +68,7 @@ func (r *request) run(ctx context.Context, limits []Limit) {
 	if r.Err = r.prepare(ctx, limits); r.Err == nil {
 		r.ask(ctx)
 		r.refundLate()
+		r.oweUsage()
 	}
 }
 
@@ -100,7 +102,8 @@ func (r *request) ask(ctx context.Context) {
 
 func (r *request) release() {
 	clear(r.items)
-	r.Decision, r.acquiring, r.uncached, r.permit, r.rules = Decision{}, false, false, nil, 0
+	r.Decision, r.permit, r.rules = Decision{}, nil, 0
+	r.acquiring, r.uncached, r.waits = false, false, false
 	r.items, r.keys, r.inLocal = r.items[:0], r.keys[:0], r.inLocal[:0]
 	r.requests.Put(r)
 }
@@ -289,8 +292,12 @@ func (r *request) refund() {
 
 func (r *request) deadline() time.Duration { return r.start + r.timeout }
 
-// startCall queues a call on which the decision depends.
-func (r *request) startCall(call *store.Call) {
+// startCall queues a call on which the decision depends, and fits the request's timeout to ctx.
+func (r *request) startCall(ctx context.Context, call *store.Call) {
+	if r.waits && len(r.policies) > 0 {
+		call.Args, call.OptionalWord = append(call.Args, "NOBAN"), true
+	}
+	r.timeout = r.timeoutWithin(ctx, r.timeout)
 	if r.timeout > r.config.Timeout {
 		call.Admission = store.UnlessSilent
 	}

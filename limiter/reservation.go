@@ -96,9 +96,9 @@ func (c *mixedCall) reserve(ctx context.Context, start time.Duration, abandoned 
 // which nothing is ever reported keeps its estimate.
 //
 // The tokens go to the limits and policies with these names, for every caller that has them in the call.
-// Without names they go to those whose estimate is not 1, or else to those that have a Cost, or else to
-// all. If the estimates of these differ, that is an error, as are an unknown name and negative tokens. An
-// error charges nothing, and the tokens are logged and reported as dropped.
+// Without names they go to the limit whose estimate is not 1, or else to the one that has a Cost, or else to
+// the only one. If several limits could take them, that is an error, as are an unknown name and negative
+// tokens. An error charges nothing, and the tokens are logged and reported as dropped.
 //
 // Tokens that come after Settle get [ErrSettled], and are reported as dropped. Those that come after
 // [Limiter.Close] are reported so too, and are no error.
@@ -122,7 +122,7 @@ func (r *Reservation) report(tokens int64, names []string, adding bool) error {
 		}
 	}
 	h.mu.Unlock()
-	h.reportMistake(tokens, names, positions, err)
+	h.reportMistake(tokens, names, err)
 	for _, c := range lost {
 		if h.limiter.closed.Load() {
 			h.limiter.dropAfterEnd(c, ErrClosed)
@@ -134,9 +134,8 @@ func (r *Reservation) report(tokens int64, names []string, adding bool) error {
 	return err
 }
 
-// reportMistake tells of a cost that went nowhere, since few programs look at the error of Add, and of
-// one without a name that went to several limits.
-func (h *heldCall) reportMistake(tokens int64, names []string, positions []int, err error) {
+// reportMistake tells of a cost that went nowhere, since few programs look at the error of Add.
+func (h *heldCall) reportMistake(tokens int64, names []string, err error) {
 	switch {
 	case err != nil && tokens == 0:
 		h.limiter.log.dropped(h.limiter.now(), strings.Join(names, ", "), 0, err)
@@ -145,12 +144,6 @@ func (h *heldCall) reportMistake(tokens int64, names []string, positions []int, 
 	case err != nil:
 		for _, name := range names {
 			h.limiter.dropped(name, tokens, err)
-		}
-	case len(names) == 0:
-		for _, i := range positions {
-			if first := h.costs[positions[0]].name; h.costs[i].name != first {
-				h.limiter.log.bareCost(first, h.costs[i].name)
-			}
 		}
 	}
 }

@@ -50,7 +50,7 @@ func TestReserveMixesInLimitsWithoutTickets(t *testing.T) {
 		if second := l.Reserve(t.Context(), "alice", call...); !first.Allowed || second.Decisive != 1 || f.used(daily) != 20 {
 			t.Errorf("the second call is %s, and %d tokens are used", owners(second.Decision), f.used(daily))
 		}
-		first.Add(12)
+		first.Add(12, daily.Name)
 		if first.Settle(); f.used(daily) != 12 || rec.permitsHeld.Load() != 0 || !l.Reserve(t.Context(), "alice", place).Allowed {
 			t.Errorf("%d tokens are used, and %d places held", f.used(daily), rec.permitsHeld.Load())
 		}
@@ -292,6 +292,24 @@ func TestSettleAfterCloseReportsAPolicysDifference(t *testing.T) {
 		l.Close()
 		if err := l.Settle(t.Context(), d, "tokens", 35); err != ErrClosed || rec.tokensDropped.Load() != 15 {
 			t.Errorf("got %v, and %d tokens are dropped", err, rec.tokensDropped.Load())
+		}
+	})
+}
+
+func TestWaitingReservationOnAStoreWithoutNoBan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newTicketStore()
+		l, r := f.limiter(t, Config{})
+		f.intercept = func(addr string, args []string) string {
+			if args[len(args)-1] == "NOBAN" {
+				return "-ERR each caller needs a limit and a quantity"
+			}
+			return f.answerTriples(addr, args)
+		}
+		reservation := l.ReserveWait(t.Context(), "alice", Policy{Name: "api"})
+		defer reservation.Settle()
+		if reservation.Source != SourceStore || r.logged("rejects") != 0 {
+			t.Errorf("got %s, and the log %s", summary(reservation.Decision), &r.log)
 		}
 	})
 }

@@ -17,7 +17,8 @@ import (
 //	defer r.Settle()
 //
 // This Limiter serves its calls in order, and processes that want the same places share them over time. A
-// call that needs places in several limits may be overtaken. It holds nothing while it waits.
+// call that needs places in several limits may be overtaken. It holds nothing while it waits, and its
+// attempts start no ban.
 //
 // If ctx ends first, the call is OverLimit, and Err is the error of ctx. As with [Limiter.Wait], it is refused
 // at once if waiting cannot help, or if its tokens would come after the deadline.
@@ -117,7 +118,7 @@ func (w *waitingReservation) awaitPlace(ctx context.Context) (line string, err e
 // ask tries once. If ctx is cancelled meanwhile, it gives back what it has got.
 func (w *waitingReservation) ask(ctx context.Context) *Reservation {
 	attempt, start := *w.call, w.now()
-	attempt.timeout = w.waitTimeout(ctx)
+	attempt.timeout, attempt.waits = w.waitTimeout(ctx), true
 	asking, done := withGrace(ctx)
 	defer done()
 	r := attempt.reserve(asking, start, func() error {

@@ -226,6 +226,8 @@ func TestMasterWithoutHELLOIsAskedForItsRole(t *testing.T) {
 			switch args[0] {
 			case "HELLO":
 				return "-ERR unknown command `HELLO`\r\n"
+			case "CLIENT":
+				return "+OK\r\n"
 			case "ROLE":
 				return "*3\r\n+master\r\n:0\r\n*0\r\n"
 			}

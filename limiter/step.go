@@ -73,7 +73,7 @@ func (s *step) askTriples(ctx context.Context, ttl time.Duration) error {
 		call = s.remote.triplesCommand(s.triples, "CL.RESERVE", s.ticket, millis(ttl))
 	}
 	defer call.Release()
-	s.startCall(call)
+	s.startCall(ctx, call)
 	integers, err := s.remote.wait(ctx, call, s.deadline(), store.PolicyIntegers)
 	switch {
 	case ttl == 0:
@@ -182,7 +182,7 @@ func (s *step) settleAt(costs []int64) error {
 func (s *step) settleByTicket(costs []int64) error {
 	asked, timeout := s.now(), s.config.PolicyTimeout
 	if s.state == unconfirmed { // the call has waited for this store once already
-		timeout = s.config.Timeout
+		timeout = s.leastTimeout
 	}
 	err := s.outbox.Settle(s.settlementAt(costs), timeout, func(call *store.Call, integers []int64) {
 		// The reply goes to a request of its own, for an outage to go on from.

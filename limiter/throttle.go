@@ -38,7 +38,7 @@ func (r *request) askStore(ctx context.Context) (cancelled bool) {
 		if g > 0 {
 			r.start = r.now() // each has the whole timeout
 		}
-		r.send(g)
+		r.send(ctx, g)
 		err := r.receive(ctx, g)
 		if r.groups[g].unit == time.Millisecond && errors.Is(err, ErrUnsupported) {
 			err = r.tryBasic(ctx, g, err)
@@ -81,7 +81,7 @@ func (r *request) formGroups(bySlot bool) {
 // fitsBasic reports whether redis-cell can decide the call.
 func (r *request) fitsBasic() bool { return len(r.items) == 1 && !r.items[0].rule.Window }
 
-func (r *request) send(index int) {
+func (r *request) send(ctx context.Context, index int) {
 	g := &r.groups[index]
 	switch {
 	case g.size > 1:
@@ -104,7 +104,7 @@ func (r *request) send(index int) {
 			g.call.Args = keyrule.AppendArguments(g.call.Args, it.key, inUnit(it.rule), r.Limits[i].Cost)
 		}
 	}
-	r.startCall(g.call)
+	r.startCall(ctx, g.call)
 }
 
 // tryBasic asks again with CL.THROTTLE, if it can, after the store has not known CL.PTHROTTLE.
@@ -114,7 +114,7 @@ func (r *request) tryBasic(ctx context.Context, g int, unsupported error) error 
 		return unsupported
 	}
 	r.remote.basicUntil.Store(int64(r.now() + basicInterval))
-	r.send(g)
+	r.send(ctx, g)
 	return r.receive(ctx, g)
 }
 
@@ -178,7 +178,7 @@ func (r *request) fail(group int, err error) {
 		if r.items[i].group != group {
 			continue
 		}
-		switch s := &r.Limits[i]; s.OnFailure {
+		switch s := &r.Limits[i]; r.failureMode(s) {
 		case FailLocal:
 			r.inLocal = append(r.inLocal, i)
 		case FailOpen:
@@ -189,4 +189,17 @@ func (r *request) fail(group int, err error) {
 			r.consider(i)
 		}
 	}
+}
+
+// failureMode returns how a limit is decided without the store. With a login that has never worked, the
+// process would count on its own for good, so only a limit that fails open allows calls.
+func (r *request) failureMode(s *Status) FailureMode {
+	err := r.LoginError()
+	if err == nil {
+		return s.OnFailure
+	}
+	if r.Err = err; s.OnFailure == FailOpen {
+		return FailOpen
+	}
+	return FailClosed
 }

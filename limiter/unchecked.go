@@ -41,7 +41,7 @@ func (r *request) countUnlimited() {
 		switch s := &r.Limits[i]; {
 		case !r.Allowed || !s.Unlimited || s.Algorithm == GCRA:
 		case s.Policy == "":
-			r.Err = cmp.Or(r.Err, r.settle(s, s.Cost, r.now()+r.config.Timeout))
+			r.Err = cmp.Or(r.Err, r.settle(s, s.Cost, r.now()+min(r.timeout, r.config.Timeout)))
 		default: // a Fallback
 			s.account.Record(account.Local, 0, account.Period{})
 			r.Err = cmp.Or(r.Err, r.settleLocally(s, s.Cost, false))

@@ -56,6 +56,7 @@ func (l *Limiter) takeTurn(ctx context.Context, lim Limit, began time.Time, expe
 		return r.Decision, elapsed, nil
 	}
 	r.conclude()
+	r.oweUsage()
 	return r.Decision, elapsed, err
 }
 
@@ -88,7 +89,7 @@ func (r *request) bookInStore(ctx context.Context, maxWait time.Duration, sent f
 	call := r.remote.limitCommand("CL.PSCHEDULE", it.key, it.rule, s.Cost)
 	defer call.Release()
 	call.Args, call.Optional = append(call.Args, millis(maxWait)), true
-	r.startCall(call)
+	r.startCall(ctx, call)
 	sent()
 	integers, err := r.remote.wait(ctx, call, r.deadline(), 2) // refused, wait in ms or -1 for never
 	if err != nil {

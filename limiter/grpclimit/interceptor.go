@@ -54,8 +54,8 @@ type Config struct {
 	PerMessage bool
 
 	// Shadow takes tokens and reports decisions to the Limiter's Observer, but refuses nothing and
-	// sets no metadata. Use it to try a limit on real traffic, under a Name that no enforced limit
-	// has.
+	// sets no metadata. Use it to try a limit on real traffic. Each caller's name gets the prefix "shadow:",
+	// so nobody's real usage or ban changes, and no assigned plan applies.
 	Shadow bool
 }
 
@@ -118,7 +118,12 @@ func (in *Interceptor) Unary(
 
 // call returns the policies of a call or message, or its limits in a slice of their own.
 func (in *Interceptor) call(ctx context.Context, method string, request any) middleware.Call {
-	key := func() string { return in.config.Key(ctx, method) }
+	key := func() string {
+		if key := in.config.Key(ctx, method); key != "" {
+			return key
+		}
+		return ClientAddress{}.Key(ctx, method) // or any call without a key could use up the limit of all
+	}
 	return middleware.NewCall(in.config.LimitsFunc(ctx, method, request), in.config.PoliciesFunc(ctx, method, request),
 		in.config.MixedFunc(ctx, method, request), key)
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // A KeyFunc identifies the caller, given a call's context and the full name of its method. The key
-// may hold any bytes. The empty key is no exemption: all calls that have it share one limit.
+// may hold any bytes. If it is empty, the interceptor counts the call by ClientAddress{}.Key.
 type KeyFunc func(ctx context.Context, method string) string
 
 // Metadata returns a KeyFunc for a value in the incoming metadata. If the value is missing or

@@ -14,11 +14,12 @@ type ClientAddress struct {
 	// TrustedProxies are the networks of your own proxies, each of which must append its peer to
 	// X-Forwarded-For. If the request comes from one, that header is read from the right, and the
 	// first address outside these networks is the client. At an entry that is no address, or at the
-	// start of the header, the last proxy that was reached counts as the client.
+	// start of the header, the last proxy that was reached counts as the client. A range with all
+	// addresses, such as 0.0.0.0/0, is logged as an error, and applies only to the peer.
 	TrustedProxies []netip.Prefix
 
-	// TrustUnixSocket makes the peer of a Unix socket a trusted proxy. Otherwise its requests have
-	// no address.
+	// TrustUnixSocket makes a peer without an IP address a trusted proxy: that of a Unix socket, or a
+	// platform such as AWS Lambda. Otherwise its requests have no address.
 	TrustUnixSocket bool
 
 	// IPv6Bits, from 1 to 128, is the length of the prefix that identifies an IPv6 client. Any other

@@ -10,8 +10,8 @@ import (
 	"github.com/cellserver/cellserver/limiter/internal/middleware"
 )
 
-// A KeyFunc identifies the caller of a request. The key may hold any bytes. The empty key is no
-// exemption: all requests that have it share one limit.
+// A KeyFunc identifies the caller of a request. The key may hold any bytes. If it is empty, the
+// middleware counts the request by ClientAddress{}.Key.
 type KeyFunc func(*http.Request) string
 
 // Header returns a KeyFunc for the value of a header. If the header is missing or empty, fallback
@@ -43,7 +43,7 @@ func Header(name string, fallback KeyFunc) KeyFunc {
 var redirectType = reflect.TypeOf(http.RedirectHandler("/", http.StatusFound))
 
 // Route returns a KeyFunc for the pattern in mux that matches the request, such as
-// "GET /users/{id}". Requests that match none share one key. The path is never used, since a client
+// "GET /users/{id}". Requests that match none have the empty key. The path is never used, since a client
 // can invent any number of paths.
 //
 // The middleware may wrap mux itself or the handlers in it. If mux is nil, the key is

@@ -24,7 +24,7 @@ func TestIdentitiesStayApart(t *testing.T) {
 	for name, key := range map[string]httplimit.KeyFunc{
 		"Header": httplimit.Header("user", nil),
 		"Join":   httplimit.Join(raw, httplimit.ClientAddress{}.Key),
-		"raw":    raw,
+		"raw":    func(r *http.Request) string { return "user:" + raw(r) },
 	} {
 		h := wrap(t, httplimit.Config{Limits: hourly("api", 1), Key: key}, hello)
 		for _, want := range []int{200, 429} {
@@ -162,4 +162,15 @@ func TestHostHeader(t *testing.T) {
 	expect(t, serve(h, httptest.NewRequest("GET", "http://a.test/", nil)), 200)
 	expect(t, serve(h, httptest.NewRequest("GET", "http://b.test/", nil)), 200)
 	expect(t, serve(h, httptest.NewRequest("GET", "http://A.test.:81/", nil)), 429)
+}
+
+func TestEmptyKeyCountsByAddress(t *testing.T) {
+	h := wrap(t, httplimit.Config{Limits: hourly("api", 1), Key: func(*http.Request) string { return "" }}, hello)
+	for _, want := range []int{200, 429} {
+		for _, peer := range []string{"192.0.2.1:1", "192.0.2.2:1"} {
+			r := request()
+			r.RemoteAddr = peer
+			expect(t, serve(h, r), want)
+		}
+	}
 }

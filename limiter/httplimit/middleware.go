@@ -46,8 +46,8 @@ type Config struct {
 	Key KeyFunc
 
 	// Shadow takes tokens and reports decisions to the Limiter's Observer, but refuses nothing and
-	// sets no headers. Use it to try a limit on real traffic, under a Name that no enforced limit
-	// has.
+	// sets no headers. Use it to try a limit on real traffic. Each caller's name gets the prefix "shadow:",
+	// so nobody's real usage or ban changes, and no assigned plan applies.
 	Shadow bool
 
 	// Responder sets the headers and writes refusals.
@@ -98,10 +98,18 @@ type handler struct {
 	next    http.Handler
 }
 
+// caller keeps the requests that lack a key from sharing one limit, which any of them could use up.
+func (h *handler) caller(r *http.Request) string {
+	if key := h.config.Key(r); key != "" {
+		return key
+	}
+	return ClientAddress{}.Key(r)
+}
+
 // ServeHTTP passes w on unwrapped, so that flushing and hijacking keep working.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	call := middleware.NewCall(h.config.LimitsFunc(r), h.config.PoliciesFunc(r), h.config.MixedFunc(r),
-		func() string { return h.config.Key(r) })
+		func() string { return h.caller(r) })
 	if call.Exempt() {
 		h.next.ServeHTTP(w, r)
 		return

@@ -173,6 +173,24 @@ func TestShadow(t *testing.T) {
 	}
 }
 
+func TestShadowChangesNoRealUsage(t *testing.T) {
+	own, shared := hourly("own", 1)[0], limiter.Limit{Name: "shared", Key: "all", Count: 1, Period: time.Hour}
+	policy := limiter.Policy{Name: "login", Fallback: hourly("tries", 1)}
+	ofOrganisation := limiter.Policy{Name: "api", Key: "acme", Fallback: hourly("calls", 1)}
+	mixed := func(*http.Request) []limiter.LimitOrPolicy {
+		return []limiter.LimitOrPolicy{own, &shared, policy, &ofOrganisation}
+	}
+	for _, config := range []httplimit.Config{
+		{Limits: []limiter.Limit{own, shared}}, {Policies: []limiter.Policy{policy, ofOrganisation}}, {MixedFunc: mixed},
+	} {
+		l, trial := newLimiter(t, limiter.Config{}), config
+		trial.Shadow = true
+		expect(t, serve(wrapWith(t, l, trial, hello), request()), 200)
+		expect(t, serve(wrapWith(t, l, config, hello), request()), 200)
+		expect(t, serve(wrapWith(t, l, config, hello), request()), 429)
+	}
+}
+
 func TestNested(t *testing.T) {
 	nest := func(t *testing.T, outer, inner []limiter.Limit, next http.Handler) http.Handler {
 		return wrap(t, httplimit.Config{Limits: outer}, wrap(t, httplimit.Config{Limits: inner}, next))

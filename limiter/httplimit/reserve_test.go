@@ -102,5 +102,6 @@ func TestReserveConfig(t *testing.T) {
 	for range 2 {
 		expect(t, serve(shadow, request()), 200, "RateLimit", "")
 	}
-	expect(t, serve(wrapWith(t, l, httplimit.Config{Limits: hourly("api", 5)}, hello), request()), 429)
+	inShadow := func(*http.Request) string { return "shadow:192.0.2.1" }
+	expect(t, serve(wrapWith(t, l, httplimit.Config{Limits: hourly("api", 5), Key: inShadow}, hello), request()), 429)
 }

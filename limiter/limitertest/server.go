@@ -124,6 +124,13 @@ func (s *Server) Do(command string, arguments ...any) any {
 	return reply
 }
 
+// StopClock makes time pass on the server only by Advance, so that no token comes back while a test counts
+// calls. A call that waits for tokens then never gets them by itself.
+func (s *Server) StopClock() {
+	s.t.Helper()
+	s.Do("DEBUG", "STOP-CLOCK")
+}
+
 // Advance lets time pass on the server at once, so that a test can see a ban or a month end. The clock of
 // the test's process stays as it is. It ends the test if d is negative.
 func (s *Server) Advance(d time.Duration) {

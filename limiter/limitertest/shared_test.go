@@ -20,6 +20,11 @@ func TestSharedCases(t *testing.T) {
 			Policy    string
 			Allowed   []bool
 		}
+		Stopped []struct {
+			AdvanceMs      int64 `json:"advance_ms"`
+			Policy         string
+			Calls, Allowed int
+		}
 		Rejected []struct{ Command, Text string }
 	}
 	data, err := os.ReadFile("../../clients/testdata/helpers.json")
@@ -34,6 +39,19 @@ func TestSharedCases(t *testing.T) {
 			if d := s.Limiter.Decide(t.Context(), "alice", limiter.Policy{Name: step.Policy}); d.Allowed != want {
 				t.Errorf("%+v: call %d is %+v", step, i, d)
 			}
+		}
+	}
+	s.StopClock()
+	for _, step := range cases.Stopped {
+		s.Advance(time.Duration(step.AdvanceMs) * time.Millisecond)
+		allowed := 0
+		for range step.Calls {
+			if s.Limiter.Decide(t.Context(), "alice", limiter.Policy{Name: step.Policy}).Allowed {
+				allowed++
+			}
+		}
+		if allowed != step.Allowed {
+			t.Errorf("%+v: %d calls are allowed", step, allowed)
 		}
 	}
 	for _, c := range cases.Rejected {

@@ -30,11 +30,10 @@ type Addresses struct {
 func (a Addresses) Client(local net.Addr, remote string, forwardedFor []string) netip.Addr {
 	var client netip.Addr
 	// The peer of a Unix socket chooses its own name, which may look like an IP address.
-	if _, unix := local.(*net.UnixAddr); unix {
-		if !a.TrustUnixSocket {
-			return client
-		}
-	} else if client = parseAddr(remote); !a.Trusts(client) {
+	if _, unix := local.(*net.UnixAddr); !unix {
+		client = parseAddr(remote)
+	}
+	if isProxy := a.Trusts(client) || (!client.IsValid() && a.TrustUnixSocket); !isProxy {
 		return client
 	}
 	for _, line := range slices.Backward(forwardedFor) {
@@ -44,7 +43,8 @@ func (a Addresses) Client(local net.Addr, remote string, forwardedFor []string) 
 			if !hop.IsValid() {
 				return client
 			}
-			if client = hop; !a.Trusts(client) {
+			// A range with all addresses would let the walk reach what the client has made up.
+			if client = hop; !a.trustsWithin(client, 1) {
 				return client
 			}
 			end = comma
@@ -54,13 +54,27 @@ func (a Addresses) Client(local net.Addr, remote string, forwardedFor []string) 
 }
 
 // Trusts reports whether an address is that of a trusted proxy.
-func (a Addresses) Trusts(addr netip.Addr) bool {
+func (a Addresses) Trusts(addr netip.Addr) bool { return a.trustsWithin(addr, 0) }
+
+// trustsWithin is Trusts by the ranges whose prefix has at least so many bits.
+func (a Addresses) trustsWithin(addr netip.Addr, bits int) bool {
 	return slices.ContainsFunc(a.TrustedProxies, func(p netip.Prefix) bool {
-		if p.Addr().Is4In6() && p.Bits() >= mappedBits {
-			p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-mappedBits)
-		}
-		return p.Contains(addr)
+		p = unmapped(p)
+		return p.Bits() >= bits && p.Contains(addr)
 	})
+}
+
+// TrustsAll reports whether a trusted range has all addresses of IPv4 or IPv6, so that any client can pass
+// for a proxy.
+func (a Addresses) TrustsAll() bool {
+	return slices.ContainsFunc(a.TrustedProxies, func(p netip.Prefix) bool { return unmapped(p).Bits() == 0 })
+}
+
+func unmapped(p netip.Prefix) netip.Prefix {
+	if p.Addr().Is4In6() && p.Bits() >= mappedBits {
+		return netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-mappedBits)
+	}
+	return p
 }
 
 // parseAddr reads an address with or without a port, and returns the zero Addr if it cannot. Each

@@ -127,7 +127,7 @@ func (o Outcome) End() {
 // Decide asks l. In shadow mode only this call is marked, and not the handler's own.
 func (c Call) Decide(ctx context.Context, l *limiter.Limiter, inShadow, reserve bool) (o Outcome) {
 	if inShadow {
-		ctx = shadow.Mark(ctx)
+		ctx, c = shadow.Mark(ctx), c.inShadow()
 	}
 	switch {
 	case reserve:

@@ -1,8 +1,8 @@
 // Package outbox delivers what a limiter owes the store: charges, refunds, settlements and the
 // release of places.
 //
-// A charge is written at most once, since the store could not tell a repetition. A settlement or a
-// release is sent until it has an answer. What has not reached the store is kept in bounded memory,
+// A charge that the store may have run is not sent again, since the store could not tell a repetition. A
+// settlement or a release is sent until it has an answer. What has not reached the store is kept in bounded memory,
 // and one loop sends it when the store is back. Every token ends in one of three ways: the store
 // confirms it, a reset removes it, or the owner is told that it is dropped.
 //

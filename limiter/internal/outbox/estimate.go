@@ -3,7 +3,7 @@ package outbox
 import (
 	"context"
 	"fmt"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cellserver/cellserver/limiter/internal/account"
@@ -22,10 +22,15 @@ func errInDoubt(estimate, cost int64) error {
 func DoubtAbout(call *store.Call, asked time.Duration) *account.Doubt {
 	switch {
 	case call.InFlight():
-		var once sync.Once
+		var awaited atomic.Bool
 		var verdict account.Verdict
+		known := make(chan struct{})
 		return &account.Doubt{Asked: asked, Await: func(ctx context.Context) account.Verdict {
-			once.Do(func() { verdict = lateVerdict(ctx, call) })
+			if !awaited.Swap(true) {
+				verdict = lateVerdict(ctx, call)
+				close(known)
+			}
+			<-known
 			return verdict
 		}}
 	case call.Unanswered():
@@ -46,8 +51,9 @@ func lateVerdict(ctx context.Context, call *store.Call) account.Verdict {
 	return account.Unknown
 }
 
-// Owe pays a debt by kept charges, which are further or refund with the right Tokens.
-func (o *Outbox) Owe(debt account.Debt, further, refund Charge) {
+// Owe pays a debt by kept charges, which are further or refund with the right Tokens. cause is why the
+// store has not decided the call, if that is known.
+func (o *Outbox) Owe(debt account.Debt, cause error, further, refund Charge) {
 	chargeOf := func(tokens int64) Charge {
 		further.Tokens, refund.Tokens = tokens, tokens
 		if tokens < 0 {
@@ -58,7 +64,7 @@ func (o *Outbox) Owe(debt account.Debt, further, refund Charge) {
 	pay := func(v account.Verdict) {
 		keep, drop := debt.Split(v)
 		if keep != 0 {
-			o.Keep(chargeOf(keep))
+			o.keepCharge(chargeOf(keep), cause)
 		}
 		if drop != 0 {
 			o.Drop(chargeOf(drop), errInDoubt(debt.Estimate, debt.Cost))

@@ -36,15 +36,17 @@ func (b *batch) send(conn rueidis.Client, sockets *socketSet) (replied bool) {
 		}
 		commands = append(commands, builder.Arbitrary(call.Args...).Build())
 	}
-	writes := sockets.writes.Load()
+	before := sockets.progress()
 	results := conn.DoMulti(context.Background(), commands...)
-	unwritten := sockets.writes.Load() == writes
+	after := sockets.progress()
+	unwritten := after.writes == before.writes
 	for _, call := range b.calls {
 		if call.asking { // if ASKING was refused, the command was redirected back
 			results = results[1:]
 		}
 		call.err = call.readReply(&results[0])
-		call.disconnected, call.unwritten = results[0].NonRedisError() != nil, unwritten
+		call.disconnected = results[0].NonRedisError() != nil
+		call.unwritten = unwritten || (call.disconnected && after.endedAsPlanned(before))
 		replied = replied || !call.disconnected
 		results = results[1:]
 	}

@@ -10,9 +10,11 @@ import (
 
 const (
 	// A breaker opens after tripFailures in a row that span at least tripSpan. A count alone would
-	// let one short pause, which times out all calls in flight, degrade the next quarter second.
+	// let one short pause, which times out all calls in flight, degrade the next quarter second. A master
+	// that has been silent for tripSilence has not just paused, so its failures need no span.
 	tripFailures = 3
 	tripSpan     = 100 * time.Millisecond
+	tripSilence  = 500 * time.Millisecond
 
 	// probeInterval is how long an open breaker waits before it lets one call through. A real call
 	// is the only valid probe: a server that is read-only still answers PING.
@@ -34,7 +36,7 @@ type breaker struct {
 
 // newBreaker returns a closed breaker. It calls changed with the cause when it opens, and with nil
 // when it closes.
-func newBreaker(changed func(cause error)) *breaker {
+func newBreaker(changed func(cause error), silentFor func(time.Duration) bool) *breaker {
 	b := &breaker{}
 	b.circuit = gobreaker.NewTwoStepCircuitBreaker[struct{}](gobreaker.Settings{
 		Timeout:    probeInterval,
@@ -51,7 +53,7 @@ func newBreaker(changed func(cause error)) *breaker {
 			if counts.ConsecutiveFailures == 1 {
 				b.firstFailure = time.Now()
 			}
-			return counts.ConsecutiveFailures >= tripFailures && time.Since(b.firstFailure) >= tripSpan
+			return counts.ConsecutiveFailures >= tripFailures && (time.Since(b.firstFailure) >= tripSpan || silentFor(tripSilence))
 		},
 		OnStateChange: func(_ string, from, to gobreaker.State) {
 			b.open.Store(to != gobreaker.StateClosed)

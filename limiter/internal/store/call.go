@@ -63,6 +63,9 @@ type Call struct {
 	// Optional says that the caller can do without the command if the server does not know it.
 	Optional bool
 
+	// OptionalWord says that the last word of Args is left out for a server that does not take it.
+	OptionalWord bool
+
 	// Policy says that the reply is like that of CL.CHECK, which has Limits.
 	Policy bool
 
@@ -87,7 +90,7 @@ type Call struct {
 
 	sendDelay    time.Duration // for which the process kept it queued; guarded by the node's lock
 	disconnected bool          // err is a failure of the connection
-	unwritten    bool          // err is a failure of the connection that came before any write
+	unwritten    bool          // err is a failure of the connection that came before any write, or after the closing notice
 }
 
 // NewCall returns a Call whose Args begin with words.
@@ -106,7 +109,7 @@ func (c *Call) Release() {
 		clear(c.Args)
 		c.Args, c.Keep, c.Admission, c.Optional = c.Args[:0], false, AsProbe, false
 		c.Policy, c.asking, c.unanswered, c.node = false, false, false, nil
-		c.Triples, c.errorReply, c.lost, c.attempts = 0, false, false, 0
+		c.Triples, c.errorReply, c.lost, c.attempts, c.OptionalWord = 0, false, false, 0, false
 		c.client.calls.Put(c)
 	}
 }
@@ -176,13 +179,19 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 		}
 		if former := c.node; c.disconnected && c.resend(ctx, deadline) {
 			if c.node != former {
-				deadline = c.renewed(deadline, latest)
+				deadline = c.renewed(ctx, deadline, latest)
 			}
 			continue
 		}
 		err := errorAt(c.node.addr, c.err)
 		reply, isReply := c.err.(ReplyError)
 		c.unanswered, c.errorReply = !isReply && !c.unwritten, isReply
+		if c.OptionalWord && reply.mayBeAboutLastWord() {
+			c.report(nil)
+			c.Args, c.OptionalWord, c.asking = c.Args[:len(c.Args)-1], false, false
+			c.Start()
+			continue
+		}
 		if (c.Triples > 0 || c.Args[0] == "CL.PSCHEDULE") && forbidden(err) {
 			c.report(nil)
 			return nil, fmt.Errorf("%w: the user may not run %s (%w)", ErrUnsupported, c.Args[0], err)
@@ -200,7 +209,7 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 		if unsupported := c.unsupported(reply); unsupported != nil {
 			return nil, unsupported
 		}
-		deadline = c.renewed(deadline, latest)
+		deadline = c.renewed(ctx, deadline, latest)
 
 		switch fields := strings.Fields(string(reply)); {
 		case fields[0] == "TRYAGAIN" && time.Until(deadline) > 2*tryAgainPause && ctx.Err() == nil:
@@ -226,9 +235,9 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 
 // renewed returns the deadline for a call that goes to another master. The process may have been late to
 // hear of that.
-func (c *Call) renewed(deadline, latest time.Time) time.Time {
+func (c *Call) renewed(ctx context.Context, deadline, latest time.Time) time.Time {
 	if now := time.Now(); now.After(deadline) {
-		return now.Add(min(c.client.options.Timeout, latest.Sub(now)))
+		return halfwayTo(ctx, now, now.Add(min(c.client.options.Timeout, latest.Sub(now))))
 	}
 	return deadline
 }

@@ -18,6 +18,7 @@ type Options struct {
 	storeconn.Target
 	TLSConfig      *tls.Config
 	Timeout        time.Duration // that calls usually have
+	LeastTimeout   time.Duration // that any call has
 	LongTimeout    time.Duration // see UnlessSilent
 	StartTimeout   time.Duration // for which Open blocks
 	ConnectTimeout time.Duration
@@ -27,6 +28,9 @@ type Options struct {
 	// OnHealth is called with the cause when a master begins to fail, and with nil when it has
 	// recovered, is no longer a master, or the Client is closed.
 	OnHealth func(addr string, cause error)
+
+	// OnLoginRejected is called once, when LoginError first has an error.
+	OnLoginRejected func(cause error)
 
 	// Dial replaces the network in tests.
 	Dial func(addr string) (net.Conn, error)
@@ -39,6 +43,7 @@ type Client struct {
 	routes   atomic.Pointer[routes]
 	calls    sync.Pool // of *Call; not global, as channels cannot pass between synctest bubbles
 	health   *health
+	login    login
 	refresh  chan struct{}                 // asks for a new slot map
 	urgent   chan struct{}                 // asks for it at once
 	nextRead atomic.Pointer[chan struct{}] // closed when the read of the slot map that begins next has ended
@@ -70,6 +75,7 @@ func Open(options Options) *Client {
 	c := &Client{
 		options: options,
 		health:  newHealth(options.OnHealth),
+		login:   login{rejected: options.OnLoginRejected},
 		refresh: make(chan struct{}, 1),
 		urgent:  make(chan struct{}, 1),
 		tried:   make(chan struct{}),

@@ -26,13 +26,18 @@ func (c *Client) connect(addr string, sockets *socketSet) (rueidis.Client, error
 func (c *Client) connectTo(find func() (addr string, err error), sockets *socketSet) (rueidis.Client, error) {
 	option := c.clientOption(find, sockets)
 	option.Username, option.Password, option.SelectDB = c.options.Username, c.options.Password, c.options.DB
-	return newConnection(option)
+	option.ClientName = clientName
+	conn, err := c.newConnection(option)
+	if err == nil {
+		c.login.worked.Store(true)
+	}
+	return conn, err
 }
 
 func (c *Client) connectToSentinel(addr string) (rueidis.Client, error) {
 	option := c.clientOption(func() (string, error) { return addr, nil }, new(socketSet))
 	option.Username, option.Password = c.options.SentinelUsername, c.options.SentinelPassword
-	return newConnection(option)
+	return c.newConnection(option)
 }
 
 func (c *Client) clientOption(find func() (string, error), sockets *socketSet) rueidis.ClientOption {
@@ -66,12 +71,13 @@ func (c *Client) clientOption(find func() (string, error), sockets *socketSet) r
 	}
 }
 
-func newConnection(option rueidis.ClientOption) (rueidis.Client, error) {
+func (c *Client) newConnection(option rueidis.ClientOption) (rueidis.Client, error) {
 	conn, err := rueidis.NewClient(option)
 	if err != nil {
 		if conn != nil {
 			conn.Close()
 		}
+		c.login.noteFailure(err)
 		return nil, err
 	}
 	return conn, nil

@@ -9,8 +9,9 @@
 // A refusal for lack of memory concerns one command, so it does not count against the breaker.
 //
 // A command is sent again after MOVED, ASK and TRYAGAIN, with which a server says that it did nothing. If
-// the master closes the connection, a decision is repeated once, and a charge never. If a cluster's master
-// takes no connection, the command goes to the one that has replaced it; see reconnect.go.
+// the master closes the connection, it is sent again too if the closing notice says the same. Without that
+// notice, a decision is repeated once, and a charge never. If a cluster's master takes no connection, the
+// command goes to the one that has replaced it; see reconnect.go.
 //
 // rueidis supplies only the connections. The cluster's slot map is kept here, because
 // rueidis does not tell which master a key belongs to, and queues and breakers must know. Sentinels

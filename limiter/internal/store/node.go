@@ -66,7 +66,7 @@ func (c *Client) startNode(addr string) *node {
 	} else if c.Clustered() {
 		n.promotedAt = time.Now()
 	}
-	n.breaker = newBreaker(func(cause error) { c.health.set(n, cause) })
+	n.breaker = newBreaker(func(cause error) { c.health.set(n, cause) }, n.silentFor)
 	n.refusals.changed = func(cause error) { c.health.setRefusal(n, cause) }
 	c.health.add(n)
 	c.running.Go(n.run)

@@ -81,10 +81,10 @@ func (n *node) send() {
 	}
 }
 
-// collectTime spreads the senders over the usual timeout, or over a round trip if that is longer.
+// collectTime spreads the senders over the least timeout, or over a round trip if that is longer.
 func (n *node) collectTime() time.Duration {
 	o := &n.client.options
-	return max(o.Timeout, min(time.Duration(n.sockets.roundTrip.Load()), o.LongTimeout)) / senders
+	return max(o.LeastTimeout, min(time.Duration(n.sockets.roundTrip.Load()), o.LongTimeout)) / senders
 }
 
 // busy reports whether the queue should wait for a batch in flight. If so, idle will get a value.
@@ -145,10 +145,12 @@ func (n *node) collect(b *batch) (conn rueidis.Client, taken int) {
 }
 
 // isSilent reports whether the master has answered no call for LongTimeout.
-func (n *node) isSilent() bool {
+func (n *node) isSilent() bool { return n.silentFor(n.client.options.LongTimeout) }
+
+func (n *node) silentFor(d time.Duration) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.silentForLocked(n.client.options.LongTimeout)
+	return n.silentForLocked(d)
 }
 
 func (n *node) silentForLocked(d time.Duration) bool {

@@ -7,8 +7,8 @@ import (
 )
 
 // This file carries calls over a connection that the master has closed. A server does that when it hands
-// over to another master, or finds a client idle, and has then run no command that it has not answered.
-// A crash or a proxy can close a connection after a command has run, and the client cannot tell which it was.
+// over to another master, or finds a client idle. Its closing notice then makes the unanswered commands count
+// as unwritten. Without the notice, as after a crash or through a proxy, they may have run.
 
 // maxAttempts bounds how often a command meets a closed connection.
 const maxAttempts = 5

@@ -23,6 +23,9 @@ type socketSet struct {
 	writes    atomic.Int64 // that were begun after a handshake, and are more than a ping
 	roundTrip atomic.Int64 // the shortest of a handshake or ping, in nanoseconds; 0 before the first
 
+	plannedEnds atomic.Int64 // grows when a socket ends after the closing notice
+	suddenEnds  atomic.Int64 // and when one ends without it
+
 	hungUp atomic.Pointer[time.Time] // when the master last closed a connection; nil once it refuses one
 	lost   atomic.Bool               // set when it does either; a reader may clear it
 
@@ -39,6 +42,8 @@ type socket struct {
 	opened   time.Time
 	ended    atomic.Bool  // by either side
 	lastUsed atomic.Int64 // since opened
+	tail     tail         // belongs to the reader
+	noticed  atomic.Bool  // the closing notice has been read
 }
 
 // add returns conn as a member of the set, until it is closed.
@@ -116,9 +121,15 @@ func (s *socket) peek() input {
 }
 
 func (s *socket) Read(b []byte) (int, error) {
+	if s.noticed.Load() { // the master may wait for this side to close first
+		return 0, s.note(io.EOF)
+	}
 	n, err := s.Conn.Read(b)
 	if n > 0 && !s.greeted.Swap(true) {
 		s.set.noteRoundTrip(time.Since(s.opened))
+	}
+	if s.tail.add(b[:n]); s.tail.isNotice() {
+		s.noticed.Store(true)
 	}
 	return n, s.note(err)
 }
@@ -133,13 +144,31 @@ func (s *socket) Write(b []byte) (int, error) {
 		s.set.writes.Add(1)
 	}
 	n, err := s.Conn.Write(b)
+	if isReading := s.greeted.Load() && !s.ended.Load(); err != nil && isReading && !os.IsTimeout(err) {
+		// rueidis would close the socket, and lose the replies and the notice that are still unread. The
+		// reader meets the same failure after them.
+		return len(b), nil
+	}
 	return n, s.note(err)
+}
+
+// countEnd comes before rueidis can fail the socket's commands, and again when it closes the socket, since
+// it gives the socket further commands until then.
+func (s *socket) countEnd() {
+	if s.noticed.Load() {
+		s.set.plannedEnds.Add(1)
+	} else if s.greeted.Load() {
+		s.set.suddenEnds.Add(1)
+	}
 }
 
 // note returns the error of a read or a write, and records if it shows that the master has closed a
 // working connection.
 func (s *socket) note(err error) error {
-	if err != nil && !os.IsTimeout(err) && s.greeted.Load() {
+	if err == nil {
+		return nil
+	}
+	if s.countEnd(); !os.IsTimeout(err) && s.greeted.Load() {
 		s.set.mu.Lock() // the reader and the writer may both fail, and neither may return too early
 		defer s.set.mu.Unlock()
 		if now := time.Now(); !s.ended.Swap(true) {
@@ -152,6 +181,7 @@ func (s *socket) note(err error) error {
 
 func (s *socket) Close() error {
 	s.ended.Store(true)
+	s.countEnd()
 	s.set.mu.Lock()
 	delete(s.set.open, s)
 	s.set.mu.Unlock()

@@ -14,7 +14,7 @@ const testTimeout = 5 * time.Millisecond
 
 // queuedCall returns a call in the queue of a node that has no senders.
 func queuedCall(t *testing.T) (*Call, *node) {
-	client := &Client{options: Options{Timeout: testTimeout, MaxPending: 1}}
+	client := &Client{options: Options{Timeout: testTimeout, LeastTimeout: testTimeout, MaxPending: 1}}
 	n := &node{client: client, errTimeout: errNoReply, wake: make(chan struct{}, 1), conn: struct{ rueidis.Client }{}}
 	call := client.NewCall()
 	call.Admission = Always
