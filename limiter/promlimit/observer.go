@@ -22,7 +22,7 @@ const (
 	maxAddresses = 256
 )
 
-// buckets reach from a decision in process to well beyond the default timeout of 5 ms, in seconds.
+// buckets reach from a decision in process to the default timeout of 100 ms and beyond, in seconds.
 var buckets = []float64{
 	1e-6, 5e-6, 25e-6, 100e-6, 250e-6, 500e-6, 1e-3, 2.5e-3, 5e-3, 10e-3, 25e-3, 100e-3, 1,
 }
