@@ -3,6 +3,9 @@ package cellgate_test
 import (
 	"fmt"
 	"net/http"
+	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
@@ -96,4 +99,95 @@ func TestCellgateDefaultFailureMode(t *testing.T) {
 		"--store", "redis://"+testenv.Address(testenv.FreePort(t))))
 	client.wantVerdicts("---", "local=a")
 	client.wantVerdicts("+++", "open=a")
+}
+
+func TestCellgateExitsWithAWrongLogin(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	store := harness.StartSingleStore(t)
+	store.AddUser(t, cellgateUser)
+	g := harness.LaunchGate(t, harness.CellgateBinary(t), []string{"REDIS_AUTH=" + harness.AppUser + ":mistyped"},
+		"--rules", harness.WriteGateRules(t, budgetRules), "--store", store.URL(), harness.LongStoreTimeout)
+	code, log := g.ExitCode(), g.Log()
+	if code != 1 || !strings.Contains(log, "cellgate: check the user and password") || strings.Contains(log, "mistyped") {
+		t.Errorf("got exit code %d, want 1 and the cause without the password", code)
+	}
+}
+
+func TestCellgateIsUnhealthyUntilItsLoginHasWorked(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	port := testenv.FreePort(t)
+	g := harness.StartCellgate(t, "--rules", harness.WriteGateRules(t, failureModeRules), harness.LongStoreTimeout,
+		"--store", harness.StoreURL("redis", harness.AppUser, harness.AppPassword, testenv.Address(port)))
+	if status := g.Health(); status != http.StatusOK {
+		t.Errorf("while the store is down, the health check answers %d", status)
+	}
+
+	store := harness.Store{harness.StartStoreNode(t, port)} // which lacks the user
+	harness.WaitFor(t, "cellgate is unhealthy", func() bool { return g.Health() == http.StatusInternalServerError })
+	grpcClient(g).wantVerdicts("-", "local=a")
+	grpcClient(g).wantVerdicts("+", "open=a")
+
+	store.AddUser(t, cellgateUser)
+	harness.WaitFor(t, "cellgate is healthy", func() bool { return g.Health() == http.StatusOK && g.Metric("cellgate_store_degraded") == 0 })
+
+	// From now on, a rejection is an outage.
+	store[0].Do(t, "ACL", "DELUSER", harness.AppUser)
+	harness.WaitFor(t, "cellgate notices", func() bool { grpcClient(g).ask("open=b"); return g.Metric("cellgate_store_degraded") > 0 })
+	grpcClient(g).wantVerdicts("+", "local=c")
+	if status := g.Health(); status != http.StatusOK {
+		t.Errorf("after a login has worked, the health check answers %d", status)
+	}
+}
+
+func TestCellgateChargesWhatPassedInAnOutage(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	const text = `domain: api
+descriptors:
+  - {key: user, rate_limit: &many {rule: 1000/18250d window}}
+  - {key: open, rate_limit: *many, metadata: {cellserver: {on_failure: open}}}
+  - {key: closed, rate_limit: *many, metadata: {cellserver: {on_failure: closed}}}
+  - {key: trial, shadow_mode: true, rate_limit: &one {rule: 1/18250d window}}
+  - {key: once, rate_limit: *one}
+  - {key: quota, quota_mode: true, rate_limit: *one}
+  - {key: tokens, rate_limit: *many, metadata: {cellserver: {policy: tokens}}}
+`
+	policies := filepath.Join(t.TempDir(), "policies.conf")
+	harness.WriteText(t, policies, "tokens long 1000/18250d window\n")
+	store := harness.StartSingleStore(t, "--policy-file", policies)[0]
+	store.Kill()
+	g := harness.StartCellgate(t, "--rules", harness.WriteGateRules(t, text), "--store", store.URL(), harness.LongStoreTimeout)
+
+	client := grpcClient(g)
+	all := func(caller string, others ...string) []string {
+		return append([]string{"user=" + caller, "open=" + caller, "tokens=" + caller}, others...)
+	}
+	client.wantVerdicts("+++", all("passed", "trial=passed")...)
+	client.wantVerdicts("+--", all("refused", "once=refused")...)
+	client.wantVerdicts("---", all("failed", "closed=failed")...)
+	client.wantVerdicts("+--", all("undone", "quota=undone")...) // the last step refuses
+	client.wantVerdicts("+", "once=late")
+	client.wantVerdicts("---", "quota=late", "once=late") // the step after the quota refuses
+
+	store.Start(t)
+	harness.WaitFor(t, "cellgate uses the store", func() bool { return g.Metric("cellgate_store_degraded") == 0 })
+	g.Signal(syscall.SIGTERM) // it delivers its charges before it ends
+	g.ExitCode()
+	want := map[string]int64{
+		"gate:shadow:{api:trial=passed}": 3, "gate:{api:once=refused}": 1, "gate:{api:closed=failed}": 0,
+		"gate:{api:quota=undone}": 1, "gate:{api:quota=late}": 0,
+	}
+	for caller, passed := range map[string]int64{"passed": 3, "refused": 1, "failed": 0, "undone": 1} {
+		want["gate:{api:user="+caller+"}"], want["gate:{api:open="+caller+"}"] = passed, passed
+		if got := store.Used(t, caller+" tokens"); got != passed {
+			t.Errorf("the policy has %d for %s, want %d", got, caller, passed)
+		}
+	}
+	for key, passed := range want {
+		if got := store.Used(t, key+":w/18250d 1000/18250d window"); got != passed {
+			t.Errorf("%s has %d, want %d", key, got, passed)
+		}
+	}
 }

@@ -82,7 +82,7 @@ func TestCellgateStoreAccess(t *testing.T) {
 		"--tls-ca-cert-file", identity.certificateFile, "--tls-auth-clients", "yes",
 	})
 	store[0].Do(t, "ACL", "SETUSER", harness.AppUser, "on", ">"+harness.AppPassword, "~gate:*", "+@all")
-	for auth, want := range map[string]string{password: "++-", harness.AppUser + ":" + harness.AppPassword: "++-", "wrong-secret": "---"} {
+	for auth, works := range map[string]bool{password: true, harness.AppUser + ":" + harness.AppPassword: true, "wrong-secret": false} {
 		environment := []string{
 			"REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + address, "REDIS_AUTH=" + auth,
 			"REDIS_TLS=true", "REDIS_TLS_CACERT=" + files.Authority,
@@ -90,10 +90,15 @@ func TestCellgateStoreAccess(t *testing.T) {
 			"LOG_LEVEL=debug",
 		}
 		rules, descriptor := "--rules="+harness.WriteGateRules(t, failureModeRules), "closed="+harness.NewIdentity()
-		g := harness.StartCellgateWithEnv(t, environment, rules, harness.LongStoreTimeout)
-		grpcClient(g).wantVerdicts(want, descriptor)
+		var g *harness.Gate
+		if works {
+			g = harness.StartCellgateWithEnv(t, environment, rules, harness.LongStoreTimeout)
+			grpcClient(g).wantVerdicts("++-", descriptor)
+		} else if g = harness.LaunchGate(t, harness.CellgateBinary(t), environment, rules, harness.LongStoreTimeout); g.ExitCode() != 1 {
+			t.Errorf("with a wrong password, got exit code %d, want 1", g.ExitCode())
+		}
 		explained, _ := harness.Explain(t, environment, rules, "--usage", descriptor)
-		if strings.Contains(explained, "2 of 2 used") != (want == "++-") {
+		if strings.Contains(explained, "2 of 2 used") != works {
 			t.Errorf("explain says %s", explained)
 		}
 		if strings.Contains(g.Log()+explained, harness.SecretWord) {

@@ -83,7 +83,7 @@ spec:
             - {name: http, containerPort: 8080}
             - {name: grpc, containerPort: 8081}
             - {name: metrics, containerPort: 9090}
-          # Neither probe depends on the store, since cellgate decides locally without it.
+          # Neither probe fails while the store is down, since cellgate decides locally without it.
           livenessProbe:
             httpGet: {path: /healthcheck, port: http}
             timeoutSeconds: 3

@@ -180,7 +180,7 @@ func takeEach(l *limiter.Limiter, batches []batch, refused bool) {
 func countBeyondLimits(ctx context.Context, l *limiter.Limiter, apart []batch) (err error) {
 	var over batch
 	for i := range apart {
-		if b := &apart[i]; b.statuses[0].Shadow && len(b.taken) == 0 && b.err == nil {
+		if b := &apart[i]; b.statuses[0].Shadow && b.statuses[0].Decisive().Over {
 			over.statuses = append(over.statuses, b.statuses[0])
 		}
 	}

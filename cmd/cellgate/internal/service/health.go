@@ -26,6 +26,7 @@ type health struct {
 	mu           sync.Mutex
 	draining     bool
 	hasRules     bool
+	hasBadLogin  bool            // the store has rejected the login, which has never worked
 	degraded     map[string]bool // masters, by address
 	rejected     int             // policies that the store rejects
 	hasRecovered bool            // see needsProbe
@@ -42,6 +43,10 @@ func newHealth(config *settings.Settings, m *metrics.Metrics) *health {
 
 func (h *health) drain()               { h.update(func() { h.draining = true }) }
 func (h *health) setHasRules(has bool) { h.update(func() { h.hasRules = has }) }
+
+func (h *health) setHasBadLogin(has bool) {
+	h.update(func() { h.hasBadLogin = has })
+}
 
 func (h *health) ObserveDecision(context.Context, limiter.Decision, time.Duration) {}
 
@@ -97,6 +102,8 @@ func (h *health) fault() string {
 	switch {
 	case h.draining:
 		return "draining"
+	case h.hasBadLogin:
+		return "the store has rejected the login"
 	case h.needsRules && !h.hasRules:
 		return "no rules are loaded"
 	case h.needsStore && len(h.degraded) > 0:

@@ -30,9 +30,13 @@ func (s *service) probe(l *limiter.Limiter, n int) error {
 }
 
 // checkStore rejects a store that can never count, such as the Redis that envoyproxy/ratelimit
-// used, or a user that may not run the commands. One that is down is no error.
+// used, a wrong login, or a user that may not run the commands. One that is down is no error.
 func (s *service) checkStore(l *limiter.Limiter) error {
-	switch err := s.probe(l, 0); {
+	err := s.probe(l, 0)
+	if rejection := l.LoginError(); rejection != nil {
+		return fmt.Errorf("check the user and password in REDIS_AUTH or in the store's URL: %w", rejection)
+	}
+	switch {
 	case errors.Is(err, limiter.ErrUnsupported):
 		return fmt.Errorf("the store must be cellserver, not Redis or Valkey: %w", err)
 	case err != nil && strings.Contains(err.Error(), "no permissions to run"):
@@ -43,7 +47,7 @@ func (s *service) checkStore(l *limiter.Limiter) error {
 
 // probeFailedMasters runs until ctx ends. Only a call that succeeds brings a master back into use,
 // and an instance that reports itself unhealthy gets no requests. A store that has only just been
-// reached is probed too, since it may be a Redis.
+// reached is probed too, since it may be a Redis, or reject the login.
 func (s *service) probeFailedMasters(ctx context.Context, l *limiter.Limiter) {
 	ticker := time.NewTicker(probeInterval)
 	defer ticker.Stop()
@@ -56,5 +60,6 @@ func (s *service) probeFailedMasters(ctx context.Context, l *limiter.Limiter) {
 		for end := n + probesAtOnce; n < end && s.health.needsProbe(); n++ {
 			s.probe(l, n)
 		}
+		s.health.setHasBadLogin(l.LoginError() != nil)
 	}
 }

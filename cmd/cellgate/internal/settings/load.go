@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -170,7 +169,7 @@ func (in *input) trustedProxies() []netip.Prefix {
 	if err != nil {
 		in.fail("%s %v", v.origin, err)
 	}
-	if slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Bits() == 0 }) {
+	if (caller.Addresses{TrustedProxies: prefixes}).TrustsAll() {
 		in.fail("%s trusts every address, so any client could choose its own; list only your proxies and load balancers", v.origin)
 	}
 	return prefixes
