@@ -107,16 +107,28 @@ type callers struct {
 
 // startCallers starts a process on the clients' cores, which calls the port through one of clients.
 func (b *bench) startCallers(client string, port int) (*callers, error) {
-	self, selfErr := os.Executable()
-	encoded, jobErr := json.Marshal(job{client, port, b.keys, b.clients})
-	folder, folderErr := b.newFolder(nil)
-	command := pinned(b.clientCores, folder, self, callersName, string(encoded))
-	lengths, inErr := command.StdinPipe()
-	counts, outErr := command.StdoutPipe()
-	if err := errors.Join(selfErr, jobErr, folderErr, inErr, outErr); err != nil {
+	self, err := os.Executable()
+	if err != nil {
 		return nil, err
 	}
-	p, err := b.launch(client, command)
+	return b.launchCallers(client, self, callersName, b.job(client, port))
+}
+
+// job returns the argument for a process of callers.
+func (b *bench) job(client string, port int) string {
+	encoded, _ := json.Marshal(job{client, port, b.keys, b.clients}) // which holds nothing that could fail
+	return string(encoded)
+}
+
+func (b *bench) launchCallers(name string, argv ...string) (*callers, error) {
+	folder, folderErr := b.newFolder(nil)
+	command := pinned(b.clientCores, folder, argv...)
+	lengths, inErr := command.StdinPipe()
+	counts, outErr := command.StdoutPipe()
+	if err := errors.Join(folderErr, inErr, outErr); err != nil {
+		return nil, err
+	}
+	p, err := b.launch(name, command)
 	return &callers{p, lengths, bufio.NewReader(counts)}, err
 }
 

@@ -18,6 +18,7 @@
 //	go run ./bench/compare relay         # standalone-port, and its relay beside HAProxy
 //	go run ./bench/compare library       # package limiter beside redis_rate
 //	go run ./bench/compare cellgate      # cellgate beside envoyproxy/ratelimit
+//	go run ./bench/compare release       # the libraries and cellgate beside those of an earlier release
 //	go run ./bench/compare replay        # cellserver replay beside awk, sort and uniq
 //
 // Each mode takes some minutes, and lists its flags with -h. The command needs Linux, two cores, taskset,
@@ -179,4 +180,10 @@
 // service and of its store, which share a core. Its peer is the binary that CELLSERVER_RATELIMIT names, with
 // statistics off; without that variable the peer is left out. A turn in which cellgate makes 1% or more of
 // the decisions without its store is too cheap, so measure again on a quieter machine.
+//
+// # Mode release
+//
+// This mode counts the CPU time of each library and of cellgate without the store's, in this tree and in the one
+// that -checkout names. Both use this tree's server. The Node package of both trees must be built, and python3
+// must have the package redis.
 package main

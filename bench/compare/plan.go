@@ -42,6 +42,7 @@ var modes = []mode{
 	{"relay", (*bench).relay, defineRelay, 21, 100_000, 50, 500 * time.Millisecond},
 	{"library", (*bench).library, nil, 5, 1_000_000, 64, time.Second},
 	{"cellgate", (*bench).cellgate, defineCellgate, 7, 10_000, 64, 2500 * time.Millisecond},
+	{"release", (*bench).release, defineRelease, 15, 10_000, 64, 500 * time.Millisecond},
 	{"replay", (*bench).replay, nil, 3, 1_000_000, 1, 0},
 }
 
@@ -55,6 +56,7 @@ type plan struct {
 	// These are absolute paths, since each process runs in a folder of its own.
 	cellserver, gate string // empty: the tool builds them
 	baseline         string // an earlier cellserver, or empty
+	checkout         string // of an earlier release, or empty
 	cellModule       string // redis-cell's shared object, or empty
 	ratelimit        string // envoyproxy/ratelimit, or empty
 
@@ -101,7 +103,7 @@ func parsePlan(args []string) (plan, error) {
 	if err == nil && flags.NArg() > 0 {
 		err = fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}
-	for _, path := range []*string{&p.dir, &p.cellserver, &p.gate, &p.baseline, &p.cellModule, &p.ratelimit} {
+	for _, path := range []*string{&p.dir, &p.cellserver, &p.gate, &p.baseline, &p.checkout, &p.cellModule, &p.ratelimit} {
 		if err == nil && *path != "" {
 			*path, err = filepath.Abs(*path)
 		}
