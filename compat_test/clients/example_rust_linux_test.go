@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -21,14 +20,14 @@ func TestRustExample(t *testing.T) {
 	})
 }
 
-func buildRustExample(t *testing.T, blocks []string) func(port int) []string {
+func buildRustExample(t *testing.T, blocks []string) launcher {
 	target := filepath.Join(installedFor(t, "axum", "Cargo.lock", "cargo"), "target")
 	wantPinned(t, "axum/Cargo.toml", blocks[0])
 	folder := t.TempDir()
 	if err := os.CopyFS(folder, os.DirFS("axum")); err != nil {
 		t.Fatal(err)
 	}
-	code := strings.Replace(blocks[1], `"127.0.0.1:8000"`, `("127.0.0.1", std::env::var("PORT")?.parse::<u16>()?)`, 1)
+	code := strings.Replace(blocks[1], `"127.0.0.1:8000"`, `std::env::var("ADDRESS")?`, 1)
 	harness.WriteText(t, filepath.Join(folder, "src", "main.rs"), code)
 	program := filepath.Join(folder, "example")
 	if err := errors.Join(
@@ -37,5 +36,5 @@ func buildRustExample(t *testing.T, blocks []string) func(port int) []string {
 	); err != nil {
 		t.Fatal(err)
 	}
-	return func(port int) []string { return []string{"env", "PORT=" + strconv.Itoa(port), program} }
+	return func(l launch) []string { return l.exporting("ADDRESS="+l.address(), program) }
 }

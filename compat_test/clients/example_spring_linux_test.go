@@ -18,7 +18,7 @@ func TestSpringBootExample(t *testing.T) {
 	})
 }
 
-func buildSpringBootExample(t *testing.T, blocks []string) func(port int) []string {
+func buildSpringBootExample(t *testing.T, blocks []string) launcher {
 	libraries := filepath.Join(installedFor(t, "spring", "pom.xml", "javac"), "lib", "*")
 	wantPinned(t, "spring/pom.xml", blocks[0])
 	folder := t.TempDir()
@@ -27,10 +27,11 @@ func buildSpringBootExample(t *testing.T, blocks []string) func(port int) []stri
 	if err := testenv.RunIn(folder, "javac", "-d", ".", "-cp", libraries, "DemoApplication.java"); err != nil {
 		t.Fatal(err)
 	}
-	return func(port int) []string {
-		return []string{
-			"java", "-XX:TieredStopAtLevel=1", "-cp", folder + ":" + libraries, "com.example.demo.DemoApplication",
-			"--server.address=127.0.0.1", "--server.port=" + strconv.Itoa(port),
-		}
+	return func(l launch) []string {
+		return l.exporting(
+			"java", "-XX:TieredStopAtLevel=1", "-cp", folder+":"+libraries, "com.example.demo.DemoApplication",
+			"--server.address="+l.host, "--server.port="+strconv.Itoa(l.port),
+			"--spring.main.cloud-platform=kubernetes", // where Spring Boot trusts X-Forwarded-For by default
+		)
 	}
 }

@@ -19,7 +19,7 @@ import (
 // This file runs the examples for Ruby, PHP and .NET. README.md says how to choose their versions.
 
 // webExample describes a page whose requests pass in an outage, after about a second.
-func webExample(page string, blocks int, build func(*testing.T, []string) func(port int) []string) example {
+func webExample(page string, blocks int, build func(*testing.T, []string) launcher) example {
 	return example{
 		page: page, blocks: blocks, build: build,
 		outageStatus: http.StatusOK, timeout: time.Second, warning: "Rate limit not checked",
@@ -35,7 +35,7 @@ func skipOptional(t *testing.T, need string) {
 
 // rubyExample has the timeout of one attempt, because a call that is held for that long counts twice.
 func rubyExample() example {
-	e := webExample("ruby.md", 4, func(t *testing.T, blocks []string) func(int) []string {
+	e := webExample("ruby.md", 4, func(t *testing.T, blocks []string) launcher {
 		return buildRails(t, "redis", blocks[:3]) // the last block is for cluster mode
 	})
 	e.timeout = 500 * time.Millisecond
@@ -53,10 +53,11 @@ func TestRubyClusterExample(t *testing.T) {
 		skipOptional(t, "the gem redis-clustering")
 	}
 	r := &exampleRun{example: rubyExample(), cluster: newChartCluster(t), blocked: newCaller()}
-	command := buildRails(t, "redis-clustering", r.codeBlocks(t))
-	r.busy, r.idle = startApplication(t, command), startApplication(t, command)
+	r.command = buildRails(t, "redis-clustering", r.codeBlocks(t))
+	r.busy, r.idle = r.start(t), r.start(t)
 	r.startBeforeServers(t)
 	r.useUpLimit(t)
+	t.Run("rejected login", r.rejectLogins)
 	for _, handOver := range []func(*testing.T, *traffic){r.failOver, r.stopMaster} {
 		r.repeatHandover(t, func(t *testing.T, load *traffic) {
 			time.Sleep(reloadInterval)
@@ -66,42 +67,72 @@ func TestRubyClusterExample(t *testing.T) {
 	r.killMaster(t)
 }
 
-func buildRails(t *testing.T, client string, blocks []string) func(port int) []string {
+func buildRails(t *testing.T, client string, blocks []string) launcher {
 	rackup, folder := realredis.Tool(t, "rackup"), writeApplication(t, "ruby/config.ru", blocks)
 	if err := testenv.RunIn(".", "ruby", "-rrails", "-rconnection_pool", "-r"+client, "-e", ""); err != nil {
 		realredis.Missing(t, err)
 	}
-	return func(port int) []string {
-		return []string{
-			"env", "CELLSERVER_GEM=" + client,
-			rackup, "--env", "production", "--host", "127.0.0.1", "--port", strconv.Itoa(port), filepath.Join(folder, "config.ru"),
-		}
+	return func(l launch) []string {
+		return l.exporting(
+			"CELLSERVER_GEM="+client,
+			rackup, "--env", "production", "--host", l.host, "--port", strconv.Itoa(l.port), filepath.Join(folder, "config.ru"),
+		)
 	}
 }
 
-func TestPHPExample(t *testing.T) { testExample(t, webExample("php.md", 3, buildLaravel)) }
+func phpExample() example { return webExample("php.md", 4, buildLaravel) }
 
-func buildLaravel(t *testing.T, blocks []string) func(port int) []string {
-	php, folder := realredis.Tool(t, "php"), writeApplication(t, "php/laravel.php", blocks)
+func TestPHPExample(t *testing.T) { testExample(t, phpExample()) }
+
+// TestPHPServeExample starts the application as the page does. Without a php.ini, artisan serve hides exported
+// variables from the application.
+func TestPHPServeExample(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	r := &exampleRun{example: phpExample(), cluster: newChartCluster(t)}
+	blocks := r.codeBlocks(t)
+	r.command = func(l launch) []string {
+		return []string{
+			"php", "-d", "variables_order=EGPCS", filepath.Join(writeLaravel(t, blocks, l), "server.php"),
+			"serve", "--host", l.host, "--port", strconv.Itoa(l.port),
+		}
+	}
+	r.busy, r.idle = r.start(t), r.start(t)
+	r.cluster.startAll(t)
+	r.busy.awaitAnswer(t, newCaller())
+	r.idle.awaitAnswer(t, newCaller())
+	r.useUpLimit(t)
+}
+
+func buildLaravel(t *testing.T, blocks []string) launcher {
+	return func(l launch) []string {
+		// A request that finds no free worker would also wait for the timeout of the request before it.
+		workers := "PHP_CLI_SERVER_WORKERS=" + strconv.Itoa(outageRequests)
+		return []string{"env", workers, "php", "-S", l.address(), filepath.Join(writeLaravel(t, blocks, l), "server.php")}
+	}
+}
+
+// writeLaravel gives each instance its own folder, because the password is in the file .env.
+func writeLaravel(t *testing.T, blocks []string, l launch) (folder string) {
+	php := realredis.Tool(t, "php")
 	if err := testenv.RunIn(".", php, "-r", `require getenv('CELLSERVER_LARAVEL') ?: 'Illuminate/autoload.php'; new Redis();`); err != nil {
 		realredis.Missing(t, err)
 	}
-	return func(port int) []string {
-		// With one worker, a request would also wait for the timeout of the request before it.
-		return []string{"env", "PHP_CLI_SERVER_WORKERS=4", php, "-S", testenv.Address(port), filepath.Join(folder, "laravel.php")}
-	}
+	folder = writeApplication(t, "php/server.php", blocks)
+	dotenv := filepath.Join(folder, ".env")
+	harness.WriteText(t, dotenv, strings.Replace(harness.ReadText(t, dotenv), "CELLSERVER_PASSWORD='PASSWORD'", strings.Join(l.settings, "\n"), 1))
+	return folder
 }
 
 func TestDotnetExample(t *testing.T) {
 	needNuGet(t)
-	testExample(t, webExample("dotnet.md", 3, func(t *testing.T, blocks []string) func(int) []string {
+	testExample(t, webExample("dotnet.md", 3, func(t *testing.T, blocks []string) launcher {
 		return buildDotnet(t, blocks[0], blocks[1])
 	}))
 }
 
 func TestDotnetClusterExample(t *testing.T) {
 	needNuGet(t)
-	testExample(t, webExample("dotnet.md", 3, func(t *testing.T, blocks []string) func(int) []string {
+	testExample(t, webExample("dotnet.md", 3, func(t *testing.T, blocks []string) launcher {
 		before, rest, found := strings.Cut(blocks[1], "var options = ")
 		if !found {
 			t.Fatal("the example has no line that the one for cluster mode can replace")
@@ -118,7 +149,16 @@ func needNuGet(t *testing.T) {
 	}
 }
 
-func buildDotnet(t *testing.T, commands, program string) func(port int) []string {
+// dualStackKestrel lets IPv4 clients reach an IPv6 socket on loopback. Kestrel allows that only when it listens on all interfaces.
+const dualStackKestrel = `builder.WebHost.UseSockets(sockets => sockets.CreateBoundListenSocket = endpoint =>
+{
+    var socket = new System.Net.Sockets.Socket(System.Net.Sockets.SocketType.Stream, System.Net.Sockets.ProtocolType.Tcp);
+    socket.Bind(endpoint);
+    return socket;
+});
+`
+
+func buildDotnet(t *testing.T, commands, program string) launcher {
 	dotnet, parent := realredis.Tool(t, "dotnet"), t.TempDir()
 	harness.WriteText(t, filepath.Join(parent, "nuget.config"), fmt.Sprintf(
 		`<configuration><packageSources><clear/><add key="test" value=%q/></packageSources></configuration>`, os.Getenv("CELLSERVER_NUGET")))
@@ -126,12 +166,12 @@ func buildDotnet(t *testing.T, commands, program string) func(port int) []string
 		t.Fatal(err)
 	}
 	folder := filepath.Join(parent, "hello")
-	harness.WriteText(t, filepath.Join(folder, "Program.cs"), program)
+	harness.WriteText(t, filepath.Join(folder, "Program.cs"), strings.Replace(program, "var app =", dualStackKestrel+"var app =", 1))
 	if err := testenv.RunIn(folder, dotnet, "build", "--disable-build-servers", "-warnaserror", "--output", "out"); err != nil {
 		t.Fatal(err)
 	}
-	return func(port int) []string {
-		return []string{dotnet, filepath.Join(folder, "out", "hello.dll"), "--urls", "http://" + testenv.Address(port)}
+	return func(l launch) []string {
+		return l.exporting(dotnet, filepath.Join(folder, "out", "hello.dll"), "--urls", "http://"+l.address())
 	}
 }
 

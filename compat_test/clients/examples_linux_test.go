@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -18,15 +19,15 @@ import (
 // An example is a page in docs/start whose code is a web application. All examples follow the same
 // conventions, so that one test can run them:
 //
-//   - GET / is limited by CL.THROTTLE with the key "api:" and the client's address, and the numbers 15, 30 and 60.
+//   - GET / is limited by CL.THROTTLE with the key "api:" and the client's address or IPv6 prefix, and the
+//     numbers 15, 30 and 60.
 //   - The nodes are 10.0.0.1:6379 to 10.0.0.3:6379, or cellserver:6380 for a balancer of their standalone ports.
-//   - The user is app, and the password is in the environment variable CELLSERVER_PASSWORD.
+//   - The user is app, and the password is in the setting CELLSERVER_PASSWORD.
 type example struct {
 	page   string // the file's name in docs/start
 	blocks int    // how many code blocks with a language it has, so that a new one cannot go untested
-	// build makes a program of the code blocks, which have the test's addresses. It returns the command
-	// that serves HTTP on a port of 127.0.0.1. That command is run twice at once.
-	build func(t *testing.T, blocks []string) (command func(port int) []string)
+	// build makes a program of the code blocks, which have the test's addresses. Several instances of it run at once.
+	build func(t *testing.T, blocks []string) launcher
 
 	// These are what the page promises for a request that the server does not decide.
 	outageStatus int
@@ -43,12 +44,15 @@ const (
 	recoveryTime = 20 * time.Second
 	// busyMachineDelay is what a busy machine may add to an example's timeout.
 	busyMachineDelay = 2 * time.Second
+	// outageRequests is how many requests overlap in an outage.
+	outageRequests = 12
 )
 
 // An exampleRun is two instances of an example in front of three nodes.
 type exampleRun struct {
 	example
 	cluster *portCluster
+	command launcher
 	busy    *application // gets requests during each change
 	idle    *application // gets none until the change is over
 	blocked string       // a caller who has no tokens left
@@ -59,16 +63,25 @@ type exampleRun struct {
 func testExample(t *testing.T, e example) {
 	testenv.SkipUnlessAll(t)
 	r := &exampleRun{example: e, cluster: newChartCluster(t), blocked: newCaller()}
-	command := e.build(t, r.codeBlocks(t))
-	r.busy, r.idle = startApplication(t, command), startApplication(t, command)
+	r.command = e.build(t, r.codeBlocks(t))
+	r.busy, r.idle = r.start(t), r.start(t)
 	step(t, "start before the servers", r.startBeforeServers)
 	step(t, "429", r.useUpLimit)
+	t.Run("forwarding headers", r.ignoreHeaders)
+	t.Run("IPv6", r.countIPv6)
+	t.Run("mapped IPv4", r.countMappedIPv4)
+	t.Run("rejected login", r.rejectLogins)
+	t.Run("missing permission", r.denyCommand)
 	step(t, "CLUSTER FAILOVER", func(t *testing.T) { r.repeatHandover(t, r.failOver) })
 	step(t, "stopped master", func(t *testing.T) { r.repeatHandover(t, r.stopMaster) })
 	step(t, "killed master", r.killMaster)
 	step(t, "hung master", r.hangMaster)
 	step(t, "hung servers", r.hangServers)
 	step(t, "killed servers", r.killServers)
+}
+
+func (r *exampleRun) start(t *testing.T) *application {
+	return startApplication(t, r.command, usualLaunch())
 }
 
 // step runs a subtest, and ends the test if it fails: each step needs the cluster and its clients to have come through the last.
@@ -105,14 +118,9 @@ func (r *exampleRun) codeBlocks(t *testing.T) (blocks []string) {
 }
 
 func (r *exampleRun) startBeforeServers(t *testing.T) {
-	for _, a := range []*application{r.busy, r.idle} {
-		// The first request also loads the application's code, so its time says nothing.
-		harness.Eventually(t, "the application answers", clientPatience, func() bool {
-			a.wantRunning(t)
-			return a.get(r.blocked).status != 0
-		})
-	}
-	r.wantOutage(t)
+	r.busy.awaitAnswer(t, r.blocked)
+	r.idle.awaitAnswer(t, r.blocked)
+	r.wantOutage(t, r.busy)
 	r.cluster.startAll(t)
 	for _, a := range []*application{r.busy, r.idle} {
 		caller := newCaller()
@@ -232,39 +240,60 @@ func (r *exampleRun) loseMaster(t *testing.T, fail func(*portNode)) *portNode {
 	return nodes[0]
 }
 
-// hangServers is the outage that only a timeout reveals.
+// hangServers is the outage that only a timeout reveals. Two more instances start during it: a client
+// takes another path before its first connection, and a check of the login at the start would see nothing.
 func (r *exampleRun) hangServers(t *testing.T) {
 	for _, n := range r.cluster.nodes {
 		n.Suspend(t)
 	}
-	r.wantOutage(t)
+	r.wantOutage(t, r.busy)
+	late := r.start(t)
+	late.awaitAnswer(t, r.blocked)
+	r.wantOutage(t, late)
+	mistaken := r.startWith(t, wrongPassword)
+	mistaken.awaitAnswer(t, r.blocked)
 	for _, n := range r.cluster.nodes {
 		n.Resume(t)
 	}
 	r.cluster.awaitReady(t)
 	r.busy.awaitRefusals(t, r.blocked)
+	late.awaitRefusals(t, r.blocked)
+	harness.Eventually(t, "the instance with a wrong password fails", recoveryTime, func() bool {
+		return mistaken.hasEnded() || mistaken.get(newCaller()).status >= http.StatusInternalServerError
+	})
 }
 
 func (r *exampleRun) killServers(t *testing.T) {
 	for _, n := range r.cluster.nodes {
 		n.Kill()
 	}
-	r.wantOutage(t)
+	r.wantOutage(t, r.busy)
 	r.cluster.startAll(t)
 	r.busy.awaitRefusals(t, r.blocked)
 	r.idle.awaitRefusals(t, r.blocked)
 }
 
-// wantOutage asks twice, because a client that knows of the outage takes another path.
-func (r *exampleRun) wantOutage(t *testing.T) {
+// wantOutage sends overlapping requests, none of which may wait for the timeouts of the others. It asks
+// twice, because a client that knows of the outage takes another path.
+func (r *exampleRun) wantOutage(t *testing.T, a *application) {
 	t.Helper()
-	warnings := r.busy.logged(t, r.warning)
+	warnings := a.logged(t, r.warning)
 	for range 2 {
-		got := r.busy.get(r.blocked)
-		t.Logf("in the outage: %d after %v", got.status, got.wait.Round(time.Millisecond))
-		if got.status != r.outageStatus || got.wait > r.timeout+busyMachineDelay {
-			t.Errorf("in an outage: got %+v, want %d within %v", got, r.outageStatus, r.timeout)
+		var sending sync.WaitGroup
+		answers := make([]answer, outageRequests)
+		for i := range answers {
+			sending.Go(func() { answers[i] = a.get(r.blocked) })
+			time.Sleep(20 * time.Millisecond) // a worker of PHP's server accepts all connections that arrive together
 		}
+		sending.Wait()
+		var longestWait time.Duration
+		for _, got := range answers {
+			longestWait = max(longestWait, got.wait)
+			if got.status != r.outageStatus || got.wait > r.timeout+busyMachineDelay {
+				t.Errorf("in an outage: got %+v, want %d within %v", got, r.outageStatus, r.timeout)
+			}
+		}
+		t.Logf("in the outage: longest wait %v", longestWait.Round(time.Millisecond))
 	}
-	harness.WaitFor(t, "the application logs "+r.warning, func() bool { return r.busy.logged(t, r.warning) > warnings })
+	harness.WaitFor(t, "the application logs "+r.warning, func() bool { return a.logged(t, r.warning) > warnings })
 }

@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,18 +30,40 @@ type application struct {
 	ended  chan struct{}
 }
 
+// A launch is how one instance of an example is started.
+type launch struct {
+	host     string   // the loopback address on which it listens
+	port     int      // set by startApplication
+	settings []string // each NAME=VALUE, for the place where the page says to put the password
+}
+
+func usualLaunch() launch {
+	return launch{host: "127.0.0.1", settings: []string{"CELLSERVER_PASSWORD=app-secret"}}
+}
+
+func (l launch) address() string { return net.JoinHostPort(l.host, strconv.Itoa(l.port)) }
+
+// exporting returns a command that has the settings in its environment.
+func (l launch) exporting(words ...string) []string {
+	return slices.Concat([]string{"env"}, l.settings, words)
+}
+
+// A launcher returns the command that serves an example.
+type launcher func(launch) []string
+
 // startApplication does not wait until it answers.
-func startApplication(t *testing.T, commandFor func(port int) []string) *application {
-	port := testenv.FreePort(t)
-	a := &application{url: "http://" + testenv.Address(port), output: filepath.Join(t.TempDir(), "output"), ended: make(chan struct{})}
+func startApplication(t *testing.T, commandFor launcher, l launch) *application {
+	l.port = testenv.FreePort(t)
+	a := &application{url: "http://" + l.address(), output: filepath.Join(t.TempDir(), "output"), ended: make(chan struct{})}
 	output, err := os.Create(a.output)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer output.Close()
-	words := commandFor(port)
+	words := commandFor(l)
 	command := testenv.Command(words[0], words[1:]...)
-	command.Env, command.Stdout, command.Stderr = append(os.Environ(), "CELLSERVER_PASSWORD=app-secret"), output, output
+	command.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "CELLSERVER_PASSWORD=") })
+	command.Stdout, command.Stderr = output, output
 	testenv.EndWithTest(t, command)
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
@@ -55,12 +80,24 @@ func startApplication(t *testing.T, commandFor func(port int) []string) *applica
 	return a
 }
 
-func (a *application) wantRunning(t *testing.T) {
+func (a *application) hasEnded() bool {
 	select {
 	case <-a.ended:
-		t.Fatal("the application has ended")
+		return true
 	default:
+		return false
 	}
+}
+
+// awaitAnswer sends the first request, which also loads the application's code, so its time says nothing.
+func (a *application) awaitAnswer(t *testing.T, caller string) {
+	t.Helper()
+	harness.Eventually(t, "the application answers", clientPatience, func() bool {
+		if a.hasEnded() {
+			t.Fatal("the application has ended")
+		}
+		return a.get(caller).status != 0
+	})
 }
 
 // logged returns how often the application has printed a text.
@@ -85,11 +122,18 @@ type answer struct {
 }
 
 // get sends a request from the caller's address.
-func (a *application) get(caller string) answer {
+func (a *application) get(caller string) answer { return a.getWith(caller, nil) }
+
+func (a *application) getWith(caller string, header http.Header) answer {
+	request, err := http.NewRequest(http.MethodGet, a.url, nil)
+	if err != nil {
+		return answer{err: err}
+	}
+	maps.Copy(request.Header, header)
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(caller)}}
 	client := http.Client{Timeout: recoveryTime, Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}
 	began := time.Now()
-	response, err := client.Get(a.url)
+	response, err := client.Do(request)
 	if err != nil {
 		return answer{wait: time.Since(began), err: err}
 	}

@@ -1,12 +1,16 @@
 # As much of a new Rails application as docs/start/ruby.md needs. The test puts the page's files beside this one.
 
 require 'logger'
+require 'socket'
 require 'rails'
 require 'action_controller/railtie'
 require 'connection_pool'
 require ENV.fetch('CELLSERVER_GEM')
 
 $stdout.sync = true
+
+# Puma accepts IPv4 clients on an IPv6 socket. Make WEBrick do the same.
+Socket.prepend(Module.new { def ipv6only! = nil })
 
 class ApplicationController < ActionController::API; end
 
