@@ -240,8 +240,5 @@ func (l *loop) letGo(e *entry) {
 	c.pending = e.pending
 	c.keep(e.rest)
 	c.flush()
-	if c.life == killed {
-		l.closeKilled(c)
-	}
 	l.requeue(c)
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"maps"
 	"slices"
+	"time"
 )
 
 // This file assigns connections to a loop, and at their end undoes what was set up for them.
@@ -45,12 +46,19 @@ func (l *loop) expel(c *conn) {
 	}
 }
 
-// closeKilled ends a connection that is marked as killed.
+// closeKilled ends a connection that is marked as killed. One that asks for the closing notice first
+// gets a short time for replies that are held back or unsent. flush closes it after those.
 func (l *loop) closeKilled(c *conn) {
-	if c.batch != nil && c.asksForNotice() {
-		return // its replies are held back, as for replicas: letGo closes it after them
+	awaitsReplies := c.life != closed && (c.batch != nil || c.stalled())
+	if !awaitsReplies || !c.asksForNotice() {
+		l.expel(c)
+		return
 	}
-	l.expel(c)
+	time.AfterFunc(l.server.stopTimes.close, func() {
+		l.server.cutting.Lock() // the loop may have ended: see closePollers
+		defer l.server.cutting.Unlock()
+		l.post(&envelope{Deliver: func(l *loop) { l.close(c) }})
+	})
 }
 
 // closeWritten ends a connection whose output is all written.
@@ -134,5 +142,12 @@ func (c *conn) dropUnsent() {
 // closedAtOnce is how many connections are closed between two looks at the clock: each takes some 10 microseconds.
 const closedAtOnce = 8
 
-// closeAll closes connections, which must already be marked as killed.
-func (l *loop) closeAll(conns []*conn) { l.do(inPieces(conns, closedAtOnce, l.closeKilled)) }
+// closeAll closes connections, which must already be marked as killed. If the server needs their
+// memory, it waits for no replies.
+func (l *loop) closeAll(conns []*conn, needsMemory bool) {
+	closeOne := l.closeKilled
+	if needsMemory {
+		closeOne = l.expel
+	}
+	l.do(inPieces(conns, closedAtOnce, closeOne))
+}

@@ -9,7 +9,8 @@ import (
 // This file closes connections at the request of another one.
 
 // kill closes the connections that match and returns their number. The caller's own is closed after the reply, the others
-// before their loop next looks at them. Output that they have not been sent yet is lost.
+// before their loop next looks at them. Output that they have not been sent yet is lost, except as closeKilled says. Without a
+// caller, they are evicted for their memory.
 func (l *loop) kill(caller *conn, fits func(c *conn) bool) (count int) {
 	l.exclusively(l.server.shards.All(), func() {
 		for _, each := range l.server.loops {
@@ -31,7 +32,7 @@ func (l *loop) kill(caller *conn, fits func(c *conn) bool) (count int) {
 				doomed = append(doomed, c)
 			}
 			if len(doomed) > 0 {
-				each.post(&envelope{Deliver: func(l *loop) { l.closeAll(doomed) }})
+				each.post(&envelope{Deliver: func(l *loop) { l.closeAll(doomed, caller == nil) }})
 			}
 		}
 	})

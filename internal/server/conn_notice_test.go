@@ -83,17 +83,27 @@ func TestNoticeAtStop(t *testing.T) {
 	})
 }
 
-// TestNoticeFollowsUnreadReplies: the notice waits behind more replies than the sockets hold.
+// manyEchoes has more replies than the sockets hold.
+var manyEchoes = strings.Repeat(encode("ECHO", strings.Repeat("x", 10_000)), 1000)
+
+// expectEchoes reads to the end, where only a whole reply may be followed by the notice.
+func expectEchoes(c *client, wantsNotice bool) {
+	c.t.Helper()
+	output, err := io.ReadAll(c.in)
+	replies, hasNotice := strings.CutSuffix(string(output), closingNotice)
+	isCut := err != nil || !strings.HasSuffix(replies, "x\r\n")
+	if hasNotice != wantsNotice || (hasNotice && isCut) {
+		c.t.Errorf("the output ends with %q and %v, want the notice: %v", output[max(0, len(output)-40):], err, wantsNotice)
+	}
+}
+
 func TestNoticeFollowsUnreadReplies(t *testing.T) {
 	parallel(t)
 	everyTransport(t, func(t *testing.T, s *Server, c *client) {
-		asLimiter(c).send(strings.Repeat(encode("ECHO", strings.Repeat("x", 10_000)), 1000))
+		asLimiter(c).send(manyEchoes)
 		wait := terminate(t, s, endlessStopTimes)
 		eventually(t, "the server stops", s.isDraining)
-		replies, err := io.ReadAll(c.in)
-		if !strings.HasSuffix(string(replies), "x\r\n"+closingNotice) || err != nil {
-			t.Errorf("the output ends with %q and %v", replies[max(0, len(replies)-40):], err)
-		}
+		expectEchoes(c, true)
 		c.Close()
 		wait()
 	})
@@ -103,15 +113,12 @@ func TestNoticeAtKill(t *testing.T) {
 	parallel(t)
 	everyTransport(t, func(t *testing.T, s *Server, c *client) {
 		s.stopTimes = endlessStopTimes
+		if err := s.awaitLookAround(); err != nil { // so that the loops see those times
+			t.Fatal(err)
+		}
 		admin := dial(t, s)
 		c.expect("CLIENT SETNAME "+limiterName, "OK")
-		answered := countUntilNotice(c, "n", func() {
-			// Otherwise a reply might still wait for the goroutine that writes, and a kill drops that.
-			admin.expect("CLIENT PAUSE 600000 WRITE", "OK")
-			eventually(t, "the client waits", func() bool { return strings.Contains(admin.run("CLIENT LIST"), "flags=b") })
-			admin.expect("CLIENT KILL TYPE normal", "1")
-		})
-		admin.expect("CLIENT UNPAUSE", "OK")
+		answered := countUntilNotice(c, "n", func() { admin.expect("CLIENT KILL TYPE normal", "1") })
 		admin.expect("INCRBY n 0", fmt.Sprint(answered))
 	})
 }
@@ -125,6 +132,7 @@ func TestNoticeAtHandover(t *testing.T) {
 	a.sign("server", a.cert)
 	everySetting(t, func(t *testing.T, configure func(*Config)) {
 		nodes := startCluster(t, 1, 1, func(c *Config) { configure(c); withTLSPorts(t, a.options("server", "no"))(c) })
+		eventually(t, "the replica follows", func() bool { return nodes[1].status().link.IsUp() })
 		clients := []*client{dialPort(t, nodes[0]), dialPort(t, nodes[1]), a.dialPort(t, nodes[0], ""), a.dialPort(t, nodes[1], "")}
 		started, results := make(chan struct{}, len(clients)), make(chan [2]int)
 		for i, c := range clients {
@@ -226,12 +234,30 @@ func TestNoticeOnlyAfterAllReplies(t *testing.T) {
 			stopServer(t, s)
 			c.closed()
 		},
-		"a reply is unsent": func(t *testing.T, s *Server, c *client) {
-			c.send(strings.Repeat(encode("ECHO", strings.Repeat("x", 10_000)), 1000))
+		"a command is paused": func(t *testing.T, s *Server, c *client) {
+			c.expect("CLIENT PAUSE 1000 WRITE", "OK")
+			c.send(encode("INCR", "n"))
 			kill(t, s)
-			if replies, _ := io.ReadAll(c.in); strings.Contains(string(replies), closingNotice) {
-				t.Errorf("the notice follows %d bytes of replies", len(replies))
-			}
+			c.closedWithNotice()
+			dial(t, s).expect("INCR n", "1")
+		},
+		"unsent replies are read soon after a kill": func(t *testing.T, s *Server, c *client) {
+			c.send(manyEchoes)
+			kill(t, s)
+			expectEchoes(c, true)
+		},
+		"unsent replies are read long after a kill": func(t *testing.T, s *Server, c *client) {
+			c.send(manyEchoes)
+			kill(t, s)
+			time.Sleep(2 * usualStopTimes.close)
+			expectEchoes(c, false)
+		},
+		"it is evicted with unsent replies": func(t *testing.T, s *Server, c *client) {
+			c.send(manyEchoes)
+			time.Sleep(time.Millisecond)
+			dial(t, s).expect("CONFIG SET maxmemory-clients 1mb", "OK")
+			time.Sleep(10 * time.Millisecond)
+			expectEchoes(c, false)
 		},
 		"a held reply is confirmed after a kill": func(t *testing.T, s *Server, c *client) {
 			f := holdReply(t, s, c)
@@ -244,6 +270,10 @@ func TestNoticeOnlyAfterAllReplies(t *testing.T) {
 		},
 		"a held reply is never confirmed": func(t *testing.T, s *Server, c *client) {
 			c.expect("CONFIG SET min-replicas-max-lag 2", "OK")
+			holdReply(t, s, c)
+			c.closed()
+		},
+		"a held reply is not confirmed after a kill": func(t *testing.T, s *Server, c *client) {
 			holdReply(t, s, c)
 			kill(t, s)
 			c.closed()

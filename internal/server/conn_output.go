@@ -30,11 +30,12 @@ func (c *conn) flush() {
 	c.letGo(cap(c.out))
 	c.loop.outputs.give(c.out)
 	c.out, c.behindSinceNs = nil, 0
-	if c.life == ending {
+	switch {
+	case c.life == ending:
 		c.loop.closeWritten(c)
-		return
-	}
-	if c.awaits&netio.ForRoom != 0 {
+	case c.life == killed:
+		c.loop.expel(c)
+	case c.awaits&netio.ForRoom != 0:
 		c.judge()
 	}
 }

@@ -123,7 +123,7 @@ type lifetime struct {
 	stopped      chan struct{}  // closed when the loops have ended
 	keepers      sync.WaitGroup // the goroutines that use standBy
 	lingering    *linger.Group  // closes the last connections
-	cutting      sync.Mutex     // orders cut and closePollers
+	cutting      sync.Mutex     // orders closePollers and the timers that wake a loop
 	stopTimes    stopTimes
 	bustle       bustle
 	ended        chan struct{} // closed when Serve returns
