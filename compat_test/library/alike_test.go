@@ -262,3 +262,24 @@ func BenchmarkLibrariesFarFromTheStore(b *testing.B) {
 		}
 	}
 }
+
+func TestLibrariesRefuseWithALoginThatNeverWorked(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	n := harness.StartSingleStore(t, harness.PasswordArguments()...)[0]
+	n.Do(t, "ACL", "SETUSER", "app", "on", ">right", "~*", "+@all")
+	for mistake, url := range map[string]string{
+		"a wrong password": harness.StoreURL("redis", "app", "wrong", n.Address),
+		"no password":      "redis://" + n.Address,
+		"no such database": "redis://app:right@" + n.Address + "/99999",
+	} {
+		for _, language := range languages {
+			do := startDriver(t, language, url, harness.Patience)
+			for mode, want := range map[string]int{"local": 503, "open": 200} {
+				if got := do(object{"check": []object{{"name": mode, "rule": "10/1m", "fail": mode}}, "key": "ann"}).Status; got != want {
+					t.Errorf("%s with %s answers %d in the mode %s, want %d", language, mistake, got, mode, want)
+				}
+			}
+		}
+	}
+}

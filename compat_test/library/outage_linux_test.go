@@ -67,16 +67,17 @@ var storeOutages = map[string]func(t *testing.T) storeOutage{
 		return outageByCommands(t, harness.Store{n}, "CLUSTERDOWN",
 			[]any{"CLUSTER", "DELSLOTS", unused}, []any{"CLUSTER", "ADDSLOTS", unused})
 	},
-	"wrong password": func(t *testing.T) storeOutage {
+	"changed password": func(t *testing.T) storeOutage {
 		s := harness.StartSingleStore(t, harness.PasswordArguments()...)
+		s[0].Do(t, "ACL", "SETUSER", "app", "on", ">old", "~*", "+@all")
 		return storeOutage{
-			store: s, url: harness.StoreURL("redis", "", harness.WrongPassword, s[0].Address), cause: "WRONGPASS",
-			end: func() { s[0].Do(t, "ACL", "SETUSER", "default", ">"+harness.WrongPassword) },
+			store: s, url: harness.StoreURL("redis", "app", "old", s[0].Address), cause: "WRONGPASS",
+			begin: func() {
+				s[0].Do(t, "ACL", "SETUSER", "app", "resetpass", ">new")
+				s[0].Do(t, "CLIENT", "KILL", "USER", "app")
+			},
+			end: func() { s[0].Do(t, "ACL", "SETUSER", "app", ">old") },
 		}
-	},
-	"no password": func(t *testing.T) storeOutage {
-		s := harness.StartSingleStore(t, harness.PasswordArguments()...)
-		return storeOutage{store: s, cause: "NOAUTH", end: func() { s[0].Do(t, "ACL", "SETUSER", "default", "nopass") }}
 	},
 }
 
