@@ -187,7 +187,7 @@ func wantKept(t *testing.T, before, after *chart) {
 func TestChartKeepsWhatItsFirstReleaseMade(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	for _, values := range []string{"--set=cellgate.rules=x,memory=1Gi", "--set=single=true,storageClass=fast", "--set=masters=2,networkPolicy=false"} {
+	for _, values := range []string{"--set=cellgate.rules=x,cellgate.trustedProxies=10.244.0.0/16,memory=1Gi", "--set=single=true,storageClass=fast", "--set=masters=2,networkPolicy=false"} {
 		old := renderRelease(t, "limits", firstChartDir(t), values)
 		arguments := append(upgradeFrom(t, old), values, "--set=image=new")
 		fresh, reused := renderRelease(t, "limits", chartDir, arguments...), renderRelease(t, "limits", withFirstDefaults(t), arguments...)
