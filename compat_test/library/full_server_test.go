@@ -22,9 +22,9 @@ descriptors:
   - {key: login, metadata: {cellserver: {policy: login}}}
 check:
   descriptors:
-    - {entries: [{key: tokens, header: X-Tokens}], cost: header}
-    - {entries: [{key: spender, header: X-Spender}], cost: response}
-    - entries: [{key: login, header: X-Login}]
+    - {when: {headers: {X-Tokens: "*"}}, entries: [{key: tokens, header: X-Tokens}], cost: header}
+    - {when: {headers: {X-Spender: "*"}}, entries: [{key: spender, header: X-Spender}], cost: response}
+    - {when: {headers: {X-Login: "*"}}, entries: [{key: login, header: X-Login}]}
 `
 
 	// The made-up names between two real visits take longer than a circuit breaker needs to open.
