@@ -171,3 +171,15 @@ func TestRejectedLogin(t *testing.T) {
 		})
 	}
 }
+
+// A cluster's client logs in anew to read the slot map.
+func TestLoginThatHasWorkedStaysAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeStore("a:1", "b:1")
+		l, _ := f.limiter(t, Config{})
+		f.set(func() { f.loginError = "WRONGPASS no"; f.cutConnections() })
+		if d, _ := callFor(l, 3*time.Second, ample); d.Source != SourceLocal || l.LoginError() != nil {
+			t.Errorf("got %s, and LoginError is %v", summary(d), l.LoginError())
+		}
+	})
+}

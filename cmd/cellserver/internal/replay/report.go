@@ -124,7 +124,7 @@ func (r *replay) notes() []string {
 		add("Proxies named the caller of %s. All private addresses counted as proxies; for your own list, use --trusted-proxies.", describe.Plural(l.Forwarded, "call"))
 	}
 	if l.Keyless > 0 && l.Options.WithoutKey == "" {
-		add("%s without %s counted by address, as in the middleware. For cellgate, use --without-key skip.", describe.Plural(l.Keyless, "call"), l.Options.By)
+		add("%s without %s counted by address, as in the middleware and cellgate. To leave such calls out, use --without-key skip.", describe.Plural(l.Keyless, "call"), l.Options.By)
 	}
 	if r.plans != nil {
 		var found int64
