@@ -8,15 +8,22 @@ export interface AddressOptions {
    * only through these, from the right. The framework's own setting for proxies plays no part.
    */
   trustedProxies?: readonly string[]
-  /** Makes the peer of a Unix socket a trusted proxy. */
+  /**
+   * Makes every peer without an address a trusted proxy: that of a Unix socket, or a platform such as
+   * AWS Lambda. It must append the client's address to X-Forwarded-For.
+   */
   trustUnixSocket?: boolean
   /** The length of the prefix that identifies an IPv6 client. The default is 64. */
   ipv6Bits?: number
 }
 
+/** The key of all clients whose address is not known. */
+export const UNKNOWN = 'unknown'
+
 // An address is a bigint of 128 bits, with IPv4 in ::ffff:0:0/96.
 type Network = [address: bigint, bits: number]
 const IPV4 = 0xffffn << 32n
+const DEFAULT_IPV6_BITS = 64
 const NAT64_WELL_KNOWN = parseNetwork('64:ff9b::/96')
 const NAT64 = parseNetwork('64:ff9b::/47')
 const NOT_PUBLIC = [
@@ -25,23 +32,29 @@ const NOT_PUBLIC = [
 ].map(parseNetwork)
 
 /**
- * Returns a function for the key of a request: "203.0.113.7", "2001:db8::/64" or "unknown".
+ * Returns the key by which the middleware counts an address: "203.0.113.7" for IPv4, also if it is
+ * mapped or translated to IPv6, and "2001:db8::/64" for IPv6. Without an address, it is "unknown".
+ */
+export function addressKey(address: string | null | undefined): string {
+  return keyOf(parseHop(address ?? ''), DEFAULT_IPV6_BITS)
+}
+
+/**
+ * Returns a function for the key of a request's client.
  *
  * Each proxy appends the address of its peer, so an entry is reliable only if all to its right are
  * trusted proxies. The walk never passes an entry that it cannot read. onIgnored is called if the
  * header comes from a peer that is not trusted.
  */
-export function addressKey({ trustedProxies = [], trustUnixSocket = false, ipv6Bits = 64 }: AddressOptions) {
+export function clientKeys({ trustedProxies = [], trustUnixSocket = false, ipv6Bits = DEFAULT_IPV6_BITS }: AddressOptions) {
   check(Array.isArray(trustedProxies), 'trustedProxies is an array')
   check(typeof trustUnixSocket === 'boolean', 'trustUnixSocket is true or false')
   check(Number.isInteger(ipv6Bits) && ipv6Bits >= 1 && ipv6Bits <= 128, 'ipv6Bits is from 1 to 128')
-  const proxies = trustedProxies.map(parseNetwork)
+  const proxies = trustedProxies.map(parseProxies)
   const trusts = (address: bigint | undefined) => address !== undefined && proxies.some(p => contains(p, address))
-  return (
-    peer: string | undefined, unixSocket: boolean, forwardedFor: string | undefined, onIgnored?: () => void,
-  ): string => {
+  return (peer: string | undefined, forwardedFor: string | undefined, onIgnored?: () => void): string => {
     let client = parseHop(peer ?? '')
-    if (unixSocket ? trustUnixSocket : trusts(client)) {
+    if (client === undefined ? trustUnixSocket : trusts(client)) {
       for (const entry of (forwardedFor ?? '').split(',').reverse()) {
         const hop = parseHop(entry)
         client = hop ?? client
@@ -50,22 +63,22 @@ export function addressKey({ trustedProxies = [], trustUnixSocket = false, ipv6B
     } else if (forwardedFor) {
       onIgnored?.()
     }
-    return client === undefined ? 'unknown' : keyOf(client, ipv6Bits)
+    return keyOf(client, ipv6Bits)
   }
 }
 
 /**
- * Says why a socket has no remote address. A TCP socket has none once its peer is gone, and must
- * not pass for a Unix socket then. Adapters for other runtimes pass a stand-in, or nothing.
+ * Reports whether a socket has no remote address because its peer is gone. It must not pass for a
+ * Unix socket then, nor for the stand-in of an adapter for another runtime.
  */
-export function withoutAddress(socket: Socket | undefined): 'gone' | 'unix' | 'other' {
-  if (!socket) return 'other'
+export function hasLostPeer(socket: Socket): boolean {
   // In HTTP/2, destroyed is that of the stream, which outlives the socket for a moment.
-  if (socket.destroyed || socket.localAddress || typeof (socket.server?.address() ?? '') !== 'string') return 'gone'
-  return socket.destroyed === false ? 'unix' : 'other'
+  const isTcp = Boolean(socket.localAddress) || typeof (socket.server?.address() ?? '') !== 'string'
+  return socket.destroyed || isTcp
 }
 
-function keyOf(address: bigint, ipv6Bits: number): string {
+function keyOf(address: bigint | undefined, ipv6Bits: number): string {
+  if (address === undefined) return UNKNOWN
   // NAT64's well-known prefix is for public addresses only, so it is no way to pass for a private one.
   const ipv4 = IPV4 | (address & 0xffffffffn)
   if (address === ipv4 || (contains(NAT64_WELL_KNOWN, address) && !NOT_PUBLIC.some(n => contains(n, ipv4)))) {
@@ -80,6 +93,15 @@ function keyOf(address: bigint, ipv6Bits: number): string {
 function contains([network, bits]: Network, address: bigint): boolean {
   const isIPv4Network = bits >= 96 && network >> 32n === 0xffffn
   return (network ^ address) >> BigInt(128 - bits) === 0n && isIPv4Network === (address >> 32n === 0xffffn)
+}
+
+function parseProxies(text: string): Network {
+  const network = parseNetwork(text)
+  const [address, bits] = network
+  const isAllOfIPv4 = bits === 96 && address >> 32n === 0xffffn
+  check(bits > 0 && !isAllOfIPv4, `trustedProxies has ${JSON.stringify(text)}, so any client could choose its own address. `
+    + 'Name only the networks of your proxies, or set trustUnixSocket if the peer has no address')
+  return network
 }
 
 function parseNetwork(text: string): Network {

@@ -1,3 +1,4 @@
+export { addressKey } from './address.js'
 export type { Cost } from './costs.js'
 export type { Decision, Source, Status } from './decision.js'
 export { StoreError } from './error.js'

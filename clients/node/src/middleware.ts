@@ -1,5 +1,5 @@
 // What the middleware of all frameworks has in common.
-import { addressKey, type AddressOptions, withoutAddress } from './address.js'
+import { addressKey, type AddressOptions, clientKeys, hasLostPeer, UNKNOWN } from './address.js'
 import { check, checkFields } from './check.js'
 import { type Cost, replaceCosts } from './costs.js'
 import type { Decision } from './decision.js'
@@ -18,8 +18,8 @@ type OptionalKey = Key | null | undefined
 
 export interface RateLimitOptions<Request> extends AddressOptions {
   /**
-   * Identifies the caller. It is given the default key, which also applies if it returns null or
-   * undefined: that of the header if one is named, or else the client's address.
+   * Identifies the caller. It is given the default key, which also applies if it returns null, undefined
+   * or an empty key: that of the header if one is named, or else the client's address.
    */
   key?: (request: Request, defaultKey: string) => OptionalKey | Promise<OptionalKey>
   /** Identifies the caller by a hash of this header, or by its address if the header is missing. */
@@ -86,7 +86,7 @@ export function decider<Request extends object>(
   if (cost !== undefined && typeof cost !== 'function') replaceCosts(items, cost)
   const { key, onRefusal } = options
   const header = options.header?.toLowerCase()
-  const addressOf = addressKey(options)
+  const addressOf = clientKeys(options)
   check(key === undefined || typeof key === 'function', 'key is a function')
   check(onRefusal === undefined || typeof onRefusal === 'function', 'onRefusal is a function')
   check(header === undefined || /^[\w!#$%&'*+.^`|~-]+$/.test(header), 'header is the name of a header')
@@ -94,16 +94,14 @@ export function decider<Request extends object>(
   const identify = async (request: Request, { incoming, outgoing }: Exchange) => {
     const socket = incoming?.socket ?? outgoing?.socket ?? undefined // a request that was read in part has none
     const peer = socket?.remoteAddress
-    const kind = peer ? 'tcp' : withoutAddress(socket)
-    if (kind === 'gone' || (!socket && incoming?.socket === null)) return undefined
+    const isGone = socket ? !peer && hasLostPeer(socket) : incoming?.socket === null
+    if (isGone) return undefined
     const read = (name: string) => fieldText(headerOf(request, name))
     let ignored = false
-    const address = addressOf(peer, kind === 'unix', read('x-forwarded-for'), () => { ignored = true })
+    const address = addressOf(peer, read('x-forwarded-for'), () => { ignored = true })
     const defaultKey = header ? fieldKey(header, firstValue(header, read(header), incoming?.rawHeaders), address) : address
-    const id = (key && (await key(request, defaultKey))) ?? defaultKey
-    if ((ignored || address === 'unknown') && typeof id === 'string' && id.includes(address)) {
-      warnOfSharedKey(limiter, ignored && kind !== 'other', peer)
-    }
+    const id = key ? orDefault(await key(request, defaultKey), defaultKey) : defaultKey
+    if ((ignored || address === UNKNOWN) && typeof id === 'string' && id.includes(address)) warnOfSharedKey(limiter, ignored, peer)
     return id
   }
 
@@ -121,7 +119,7 @@ export function decider<Request extends object>(
     const exempt = Array.isArray(chosen) && chosen.length === 0
     let decision: Decision | undefined
     if (id !== undefined || exempt) {
-      decision = await (reserving ? reserve(request, exchange, id ?? 'unknown', chosen) : limiter.check(id ?? 'unknown', chosen))
+      decision = await (reserving ? reserve(request, exchange, id ?? UNKNOWN, chosen) : limiter.check(id ?? UNKNOWN, chosen))
     }
     if (decision) decisions.set(request, decision)
     if (!decision?.allowed) cancelReservations(request)
@@ -141,9 +139,16 @@ export function asError(thrown: unknown): Error {
   return (thrown as Error | undefined) || new Error('cellserver: a function of the middleware has failed')
 }
 
+/** An empty key would give one limit to all requests that lack what the key is made of. */
+function orDefault(key: OptionalKey, defaultKey: string): Key {
+  const isEmpty = key === '' || (ArrayBuffer.isView(key) && key.byteLength === 0)
+  return isEmpty ? defaultKey : key ?? defaultKey
+}
+
 function warnOfSharedKey(limiter: Limiter, proxied: boolean, peer: string | undefined): void {
-  const option = peer ? `add ${peer} to trustedProxies` : 'set trustUnixSocket'
+  const option = addressKey(peer) === UNKNOWN ? 'set trustUnixSocket' : `add ${peer} to trustedProxies`
   limiter.log.once(proxied ? 'proxy' : 'address', proxied
-    ? `X-Forwarded-For is ignored. If it comes from your proxy, ${option}, or all clients share one limit`
-    : 'requests have no address here, so all clients share one limit unless you set key')
+    ? `X-Forwarded-For is ignored. If your proxy or platform appends to it, ${option}, or all clients share one limit`
+    : 'requests have no address here, so all clients share one limit. Have your proxy send X-Forwarded-For '
+      + 'and set trustUnixSocket, or set key')
 }

@@ -3,7 +3,8 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
-import { addressKey } from '../dist/address.js'
+import { addressKey } from 'cellserver'
+import { clientKeys } from '../dist/address.js'
 import { decide } from '../dist/decision.js'
 import { fieldKey } from '../dist/field.js'
 import { storedKey } from '../dist/key.js'
@@ -65,12 +66,17 @@ test('keys of headers', () => {
 
 test('addresses', () => {
   for (const c of cases.addresses.cases) {
-    const keyOf = addressKey({ trustedProxies: c.trusted, trustUnixSocket: c.trust_unix, ipv6Bits: c.ipv6_bits })
-    assert.equal(keyOf(c.peer, c.peer === '', c.forwarded_for.join(', ')), c.key, JSON.stringify(c))
+    const keyOf = clientKeys({ trustedProxies: c.trusted, trustUnixSocket: c.trust_unix, ipv6Bits: c.ipv6_bits })
+    assert.equal(keyOf(c.peer, c.forwarded_for.join(', ')), c.key, JSON.stringify(c))
+    if (c.forwarded_for.length === 0 && !c.ipv6_bits) assert.equal(addressKey(c.peer), c.key, c.peer)
   }
-  assert.equal(addressKey({ trustedProxies: ['::/0'] })('10.0.0.1', false, '192.0.2.1'), '10.0.0.1')
+  assert.deepEqual([null, undefined, 'a, b'].map(addressKey), ['unknown', 'unknown', 'unknown'])
+  assert.equal(clientKeys({ trustedProxies: ['::/1'] })('10.0.0.1', '192.0.2.1'), '10.0.0.1')
   for (const network of ['', 'proxy', '10.0.0.0/33', '10.0.0.0/', '::/129', '10.0.0.1:80']) {
-    assert.throws(() => addressKey({ trustedProxies: [network] }), /is no network/, network)
+    assert.throws(() => clientKeys({ trustedProxies: [network] }), /is no network/, network)
+  }
+  for (const network of ['0.0.0.0/0', '10.0.0.0/0', '::/0', '2001:db8::/00', '::ffff:0:0/96', '::ffff:10.0.0.0/96']) {
+    assert.throws(() => clientKeys({ trustedProxies: ['10.0.0.0/8', network] }), /choose its own address.*trustUnixSocket/, network)
   }
 })
 

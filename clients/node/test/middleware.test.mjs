@@ -109,10 +109,10 @@ describe('middleware', { concurrency: true }, () => {
 
     await t.test('takes any usual ID as a key, and the default for none', async t => {
       const uuid = crypto.randomUUID()
-      const ids = [7, 2n ** 64n, uuid, Buffer.from('b'), null, undefined, 0]
-      const { get } = await serve(t, Object.fromEntries(ids.map((id, i) => [`/${i}`, [[two, { key: async () => id }]]])))
+      const ids = [7, 2n ** 64n, uuid, Buffer.from('b'), null, undefined, '', Buffer.alloc(0), 0]
+      const { get } = await serve(t, Object.fromEntries(ids.map((id, i) => [`/${i}`, [[{ ...two, rule: '9/1d' }, { key: async () => id }]]])))
       assert.deepEqual(await inTurn(ids.length, async i => (await get(`/${i}`)).text),
-        ['7', '18446744073709551616', uuid, 'b', '127.0.0.1', '127.0.0.1', '0'])
+        ['7', '18446744073709551616', uuid, 'b', ...Array(4).fill('127.0.0.1'), '0'])
     })
 
     await t.test('keeps the asynchronous context', async t => {
@@ -148,7 +148,7 @@ describe('middleware', { concurrency: true }, () => {
       const { lines } = await serve(t, { '/': [[two]] }, socketPath)
       await request(0, '/', { socketPath })
       await request(0, '/', { socketPath, headers: { 'x-forwarded-for': '192.0.2.1' } })
-      assert.match(lines.join('\n'), /^cellserver: requests have no address.*\n.* set trustUnixSocket.*$/)
+      assert.match(lines.join('\n'), /^cellserver: requests have no address.* set trustUnixSocket.*\n.* set trustUnixSocket.*$/)
     })
 
     await t.test('an array of limits gives the longest wait, and a refusal takes nothing', async t => {
@@ -270,6 +270,24 @@ describe('one framework', { concurrency: true }, () => {
     const from = remoteAddress => app.request('/batch', {}, { server: { incoming: { socket: { remoteAddress } } } })
     for (const address of ['192.0.2.1', '192.0.2.2']) assert.deepEqual(await (await from(address)).json(), [200, 200, 429, 429])
   })
+
+  // The adapters for AWS Lambda pass no socket, or a stand-in with the whole header as its address.
+  for (const [platform, envOf] of Object.entries({
+    'no socket': () => ({ event: {} }),
+    'a socket whose address is none': remoteAddress => ({ incoming: { socket: { remoteAddress } } }),
+  })) {
+    test(`Hono tells the clients of a platform apart that passes ${platform}`, async t => {
+      for (const trustUnixSocket of [false, true]) {
+        const limiter = newLimiter(t, undefined)
+        const app = new Hono().use(forHono(limiter, two, { trustedProxies: ['192.0.2.0/24'], trustUnixSocket })).get('/', c => c.text(''))
+        const from = hops => app.request('/', { headers: { 'x-forwarded-for': hops } }, envOf(hops))
+        const clients = await inTurn(3, i => from(`198.51.100.${i}, 192.0.2.9`))
+        const disguises = await inTurn(3, i => from(`198.51.100.${i}, 203.0.113.7, 192.0.2.9`))
+        assert.deepEqual([statuses(clients)[2], statuses(disguises)[2]], [trustUnixSocket ? 200 : 429, 429])
+        assert.equal(limiter.lines.some(line => line.includes('set trustUnixSocket')), !trustUnixSocket)
+      }
+    })
+  }
 
   test('Hono on another runtime gives no new key for a repeated header', async t => {
     const app = new Hono().use(forHono(await limiterFor(t), two, { header: 'x-user' })).get('/', c => c.text(''))
