@@ -2,13 +2,13 @@
 // one caller's usage of one rule or policy.
 import { createHash } from 'node:crypto'
 import { DAY_MS } from './calendar.js'
-import { sendCharge } from './charges.js'
+import { keepCharge, keepUncounted, sendCharge } from './charges.js'
 import type { Command } from './connection.js'
 import { decide, type Decision, type Status } from './decision.js'
-import { lacksCommand, needsReserve, needsReserveError, type StoreError } from './error.js'
-import type { Kind, OnFailure } from './kind.js'
+import { lacksCommand, needsReserve, needsReserveError, type StoreError, Unanswered } from './error.js'
+import type { Kind, OnFailure, Waiting } from './kind.js'
 import { isPolicy, type Item, type LimitItem } from './limits.js'
-import { overZero } from './local.js'
+import { type Counter, overZero } from './local.js'
 import type { Parts } from './parts.js'
 import { Policies, type Reply } from './policies.js'
 import { Rules } from './rules.js'
@@ -39,12 +39,12 @@ export class Accounts {
 
   /** Sends the plain check for limits of one caller and kind. */
   ask(
-    store: Store, id: string, items: Item[], timeoutMs: number, onFailure: OnFailure = rethrow, signal?: AbortSignal,
+    store: Store, id: string, items: Item[], timeoutMs: number, onFailure: OnFailure = rethrow, waiting?: Waiting,
   ): Promise<Decision> {
     return items.some(isUnlimited)
-      ? this.#askWithUnlimited(store, id, items as LimitItem[], timeoutMs, signal)
-        .catch((error: unknown) => onFailure(id, items, error as StoreError, timeoutMs))
-      : this.kindOf(items[0] as Item).ask(store, id, items, timeoutMs, onFailure, signal)
+      ? this.#askWithUnlimited(store, id, items as LimitItem[], timeoutMs, waiting)
+        .catch((error: unknown) => onFailure(id, items, error as StoreError, timeoutMs, waiting))
+      : this.kindOf(items[0] as Item).ask(store, id, items, timeoutMs, onFailure, waiting)
   }
 
   /** Returns the end of a CL.MCHECK or CL.RESERVE. */
@@ -65,13 +65,33 @@ export class Accounts {
       this.#warnOfPlaces()
     }
     const block = this.policies.blockOf(policies, now)
-    const counters = items.flatMap(item => this.kindOf(item).counters(item, item.cost, reserving))
+    const counters = items.flatMap(item => this.#counters(item, item.cost, reserving))
     const statuses = block ? [block] : this.#parts.local.decide(counters, false, now)
-    return decide(id, statuses, error ?? this.policies.needsFallback(policies, reserving))
+    const rejection = this.#parts.store?.login.rejection
+    if (rejection) {
+      this.#parts.log.once('login', `the URL's login is wrong, so calls are refused unless their limits fail open: ${rejection.message}`)
+    }
+    return decide(id, statuses, rejection ?? error ?? this.policies.needsFallback(policies, reserving))
+  }
+
+  /**
+   * Has the store get the usage of long limits, after the failure modes have allowed a whole check.
+   * error is that of the limits' command. With isPlain, that command has left out unlimited rules.
+   */
+  chargeLater(items: Item[], error: StoreError, isPlain: boolean): void {
+    const { store, outbox } = this.#parts
+    if (!store) return
+    for (const item of items) {
+      const kind = this.kindOf(item)
+      if (item.cost === 0 || !kind.isLong(item) || this.policies.hasPlaces(item)) continue
+      const charge = kind.charge(store, item, item.cost, Date.now())
+      if (isPlain && isUnlimited(item) && error instanceof Unanswered) keepCharge(outbox, charge)
+      else keepUncounted(outbox, charge, error)
+    }
   }
 
   chargeLocally(item: Item, tokens: number, agoMs: number): Status[] {
-    return this.#parts.local.decide(this.kindOf(item).counters(item, tokens, false), true, Date.now(), agoMs)
+    return this.#parts.local.decide(this.#counters(item, tokens, false), true, Date.now(), agoMs)
   }
 
   /** With an ID, the store and the local counts each take the charge only once. */
@@ -106,6 +126,12 @@ export class Accounts {
     return kind.reset(item)
   }
 
+  /** Counting locally would hide a login that is wrong, and so let each process grant the whole limit for ever. */
+  #counters(item: Item, tokens: number, reserving: boolean): Counter[] {
+    const failsClosed = item.fail === 'local' && this.#parts.store?.login.rejection
+    return this.kindOf(item).counters(failsClosed ? { ...item, fail: 'closed' } : item, tokens, reserving)
+  }
+
   async #chargeOnce(store: Store, item: Item, cost: number, name: string, at: number, timeoutMs: number): Promise<Decision> {
     const { outbox } = this.#parts
     const kind = this.kindOf(item)
@@ -135,10 +161,10 @@ export class Accounts {
 
   /** CL.MTHROTTLE has no unlimited rules, so they are charged once the call is allowed. */
   async #askWithUnlimited(
-    store: Store, id: string, items: LimitItem[], timeoutMs: number, signal: AbortSignal | undefined,
+    store: Store, id: string, items: LimitItem[], timeoutMs: number, waiting: Waiting | undefined,
   ): Promise<Decision> {
     const limited = items.filter(item => !isUnlimited(item))
-    const decision = limited.length > 0 ? await this.rules.ask(store, id, limited, timeoutMs, rethrow, signal) : decide(id, [])
+    const decision = limited.length > 0 ? await this.rules.ask(store, id, limited, timeoutMs, rethrow, waiting) : decide(id, [])
     if (!decision.allowed) return decision
     const unlimited = items.filter(item => isUnlimited(item) && item.cost > 0)
     const charges = await Promise.all(unlimited.map(item => this.charge(item, item.cost, timeoutMs)))

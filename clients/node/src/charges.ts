@@ -1,6 +1,6 @@
 // Sends plain charges and refunds, each at most once. One that certainly has not reached the store
 // is kept. Times are Unix milliseconds.
-import { NoRoom, Rejection, StoreError, Unanswered } from './error.js'
+import { NoRoom, Rejection, rejectsArguments, ReplyLost, StoreError, Unanswered } from './error.js'
 import type { Outbox, Debt, Delivery } from './outbox.js'
 
 /** Bounds the parts of different ages that are kept for one key. */
@@ -50,6 +50,28 @@ export function sendCharge(outbox: Outbox, charge: Charge, agoMs: number, timeou
     : charge.send(charge.tokens, agoMs, { timeoutMs, probes: 'never', atMostOnce: true })
   outbox.await(debt, reply, failed)
   return reply
+}
+
+/**
+ * Keeps the cost of a call that a failure mode has allowed, unless the store has counted it or may
+ * have. error is that of the call's check.
+ */
+export function keepUncounted(outbox: Outbox, charge: Charge, error: StoreError): void {
+  if (error instanceof Unanswered) {
+    // The reply to every kind of check begins with 0 if it has taken the tokens.
+    const counted = error.late().then(reply => {
+      if ((reply as unknown[])[0] !== 0) throw new StoreError('TIMEOUT', 'the store has refused a call that has passed')
+    })
+    outbox.await(new Charges(outbox, charge), counted, cause => {
+      if (cause instanceof ReplyLost) outbox.report(charge.name, charge.tokens, cause)
+      else keepUncounted(outbox, charge, cause)
+    })
+    return
+  }
+  // A charge has other arguments than the check, but would meet any other rejection too.
+  const isFinal = error instanceof Rejection && !rejectsArguments(error)
+  // Any error but a StoreError comes from a reply that cannot be read, which may have allowed the call.
+  if (error instanceof StoreError && !isFinal) keepCharge(outbox, charge, error)
 }
 
 /** cause is the error of the last attempt to send it, if there was one. */

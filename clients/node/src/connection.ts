@@ -1,6 +1,7 @@
 import { Breaker } from './breaker.js'
 import { deadline } from './deadline.js'
-import { Interrupted, isReply, replyError, StoreError, storeError, Unanswered, Unreachable } from './error.js'
+import { Interrupted, isReply, NotRun, replyError, StoreError, storeError, Unanswered, Unreachable } from './error.js'
+import { LOGIN_ERROR, rejectsLogin } from './login.js'
 import { closedByPeer, type Link, type Login, openLink } from './socket.js'
 import { performance, setImmediate, setTimeout } from './timers.js'
 
@@ -42,6 +43,7 @@ interface Call {
   cancelDeadline: (() => void) | undefined
   /** Set once the command is written. */
   reply: Promise<unknown> | undefined
+  link: Link | undefined
   settled: boolean
 }
 
@@ -54,6 +56,8 @@ export interface Settings extends Login {
    * the error that it returns, and otherwise get a new connection.
    */
   onLost(): StoreError | undefined
+  /** Is told of each rejection of the login, and without an error when the login first works. */
+  onLogin(rejection?: StoreError): void
 }
 
 /**
@@ -68,6 +72,7 @@ export class Connection {
   readonly #links = new Set<Link>()
   #link: Link | undefined
   #ready = false
+  #loginHasWorked = false
   /** How long calls wait for a new link, if that is more than their timeout. */
   #linkTimeoutMs: number
   #queue: Call[] = []
@@ -96,7 +101,7 @@ export class Connection {
     }
     return new Promise((resolve, reject) => {
       if (!request.background) this.#waitedFor++
-      this.#queue.push({ request, resolve, reject, cancelDeadline: undefined, reply: undefined, settled: false })
+      this.#queue.push({ request, resolve, reject, cancelDeadline: undefined, reply: undefined, link: undefined, settled: false })
       this.#flushSoon()
     })
   }
@@ -128,11 +133,13 @@ export class Connection {
   }
 
   /** Reports whether a request goes ahead although the breaker is open. */
-  #mayTry({ timeoutMs, probes }: Request): boolean {
+  #mayTry({ timeoutMs, probes, background }: Request): boolean {
     // A server that is too slow for most calls may still do for one that waits longer.
     const now = performance.now()
-    const patient = timeoutMs > this.#settings.timeoutMs && now - this.#lastReplyAt < timeoutMs
-    return (patient && this.#ready) || probes === 'always' || (probes !== 'never' && this.#breaker.admits(now))
+    const isLong = timeoutMs > this.#settings.timeoutMs
+    const patient = isLong && now - this.#lastReplyAt < timeoutMs
+    if ((patient && this.#ready) || probes === 'always') return true
+    return probes !== 'never' && this.#breaker.admits(now, isLong && !background)
   }
 
   /** The calls of one turn of the loop share one write. */
@@ -177,6 +184,7 @@ export class Connection {
   #await(call: Call, link: Link, reply: Promise<unknown>, sentAt: number): void {
     const { timeoutMs } = call.request
     call.reply = reply
+    call.link = link
     const answered = () => {
       this.#lastReplyAt = performance.now()
       this.#silentSince = undefined
@@ -185,17 +193,31 @@ export class Connection {
     }
     reply.then(value => {
       answered()
+      if (!this.#loginHasWorked) this.#noteLogin()
       if (this.#settle(call)) call.resolve(value)
     }, (error: unknown) => {
       if (!isReply(error)) {
         const cause = storeError(this.#address, error)
         if (!closedByPeer(link)) this.#fail(call, cause)
-        else if (this.#settle(call)) call.reject(new Interrupted(cause, this.#address, reply))
+        else if (this.#settle(call)) call.reject(link.closing ? this.#notRun() : new Interrupted(cause, this.#address, reply))
         return
       }
       answered()
-      if (this.#settle(call)) call.reject(replyError(this.#address, error))
+      const cause = replyError(this.#address, error)
+      if (!this.#loginHasWorked) this.#noteLogin(cause)
+      if (this.#settle(call)) call.reject(cause)
     })
+  }
+
+  /** Only the reply to a command proves a login: a server without HELLO asks for no password before. */
+  #noteLogin(error?: StoreError): void {
+    const rejection = error && LOGIN_ERROR.test(error.code) ? error : undefined
+    this.#loginHasWorked = !rejection
+    this.#settings.onLogin(rejection)
+  }
+
+  #notRun(): NotRun {
+    return new NotRun('DISCONNECTED', `${this.#address}: the server has closed the connection`)
   }
 
   /** Starts the deadlines of calls anew. Neighbours with the same one share a timer. */
@@ -242,7 +264,7 @@ export class Connection {
   #expire(call: Call, ms: number): void {
     const now = performance.now()
     const error = this.#timeout(ms)
-    this.#breaker.failed(now, error)
+    this.#breaker.failed(now, error, Math.max(0, ms - this.#settings.timeoutMs))
     this.#fail(call, error)
     if (!this.#link || !this.#ready || now - (this.#silentSince ??= now) <= MAX_SILENCE_MS) return
     const { socket } = this.#link
@@ -254,7 +276,11 @@ export class Connection {
   /** Ends a call that has no reply. */
   #fail(call: Call, error: StoreError): void {
     if (!this.#settle(call)) return
-    call.reject(call.reply ? new Unanswered(error, this.#address, call.reply) : error)
+    const late = call.reply?.catch((cause: unknown) => {
+      throw call.link?.closing && !isReply(cause) ? this.#notRun() : cause
+    })
+    late?.catch(() => undefined) // not every caller asks for it
+    call.reject(late ? new Unanswered(error, this.#address, late) : error)
   }
 
   #failQueue(error: StoreError): void {
@@ -307,7 +333,11 @@ export class Connection {
     }
     const cancelDeadline = deadline(connectTimeoutMs, false, () => { fail(this.#timeout(connectTimeoutMs)) })
     try {
-      link = openLink(this.#address, this.#settings, ready, cause => { fail(storeError(this.#address, cause)) })
+      link = openLink(this.#address, this.#settings, ready, cause => {
+        const error = storeError(this.#address, cause)
+        if (rejectsLogin(cause)) this.#settings.onLogin(error)
+        fail(error)
+      })
       this.#link = link
       this.#links.add(link)
     } catch (error) { // as for a TLS key that cannot be read

@@ -1,7 +1,6 @@
 // Says to which limits of a call a cost belongs.
 import { check, checkCost } from './check.js'
 import type { Item } from './limits.js'
-import type { Log } from './log.js'
 
 /** A number of tokens, or such numbers by the name of a limit or of a policy without its plan. */
 export type Cost = number | Readonly<Record<string, number>>
@@ -17,18 +16,18 @@ export function replaceCosts(items: Item[], cost: Cost): void {
 
 /**
  * Returns the limits that a reported cost is for, or throws a TypeError. A bare number is for those whose
- * estimate is not 1, or else for those that were given one. The others count the call itself.
+ * estimate is not 1, or else for those that were given one, and these must have one name. The others
+ * count the call itself.
  */
-export function assignCost(items: Item[], cost: Cost, log: Log): Map<Item, number> {
+export function assignCost(items: Item[], cost: Cost): Map<Item, number> {
   if (typeof cost !== 'number') return byName(items, cost)
   checkCost(cost)
-  const chosen = [items.filter(item => item.cost !== 1), items.filter(item => item.hasCost)].find(some => some.length > 0) ?? items
-  if (chosen.some(item => item.cost !== chosen[0]?.cost)) {
-    const [largest] = namesOf([...chosen].sort((a, b) => b.cost - a.cost))
-    check(false, `the limits have different estimates, so name those that the cost is for, as in { ${largest}: ${cost} }`)
-  }
-  if (chosen.some(item => item.name !== chosen[0]?.name)) {
-    log.once('bare cost', `a cost without a name goes to several limits, ${namesOf(chosen).join(', ')}; name those that it is for`)
+  // What the store has said of a policy plays no part, or the same code would throw only in an outage.
+  const all = items.filter(item => item.rule?.algorithm !== 'concurrent')
+  const chosen = [all.filter(item => item.cost !== 1), all.filter(item => item.hasCost)].find(some => some.length > 0) ?? all
+  const names = namesOf(chosen.toSorted((a, b) => b.cost - a.cost))
+  if (names.length > 1) {
+    check(false, `a cost without a name could be for ${names.join(' or ')}, so name its limit, as in { ${names[0]}: ${cost} }`)
   }
   return new Map(chosen.map(item => [item, cost]))
 }

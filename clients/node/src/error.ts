@@ -35,6 +35,12 @@ export class Rejection extends ErrorReply {}
 /** Says that the server is full. It still runs the commands that need no new memory. Its code is OOM. */
 export class NoRoom extends ErrorReply {}
 
+/** Says that a command's connection has ended without its reply. It is a Rejection, since nothing can make up for that. */
+export class ReplyLost extends Rejection {}
+
+/** Says that a connection has ended before a command has run, so that it can be sent again. */
+export class NotRun extends StoreError {}
+
 /** The error of a command that was written, so that it may yet take effect. */
 export class Unanswered extends StoreError {
   readonly #address: string
@@ -46,12 +52,11 @@ export class Unanswered extends StoreError {
     this.#reply = reply
   }
 
-  /** Waits for the reply beyond the deadline. Its loss is a Rejection, since nothing can make up for it. */
+  /** Waits for the reply beyond the deadline. Unless it rejects with a ReplyLost, the command's fate is known. */
   late(): Promise<unknown> {
     return this.#reply.catch((cause: unknown) => {
-      throw isReply(cause)
-        ? replyError(this.#address, cause)
-        : new Rejection('DISCONNECTED', 'a reply was lost, so the store may or may not have them')
+      if (isReply(cause)) throw replyError(this.#address, cause)
+      throw cause instanceof NotRun ? cause : new ReplyLost('DISCONNECTED', 'a reply was lost, so the store may or may not have them')
     })
   }
 
@@ -87,6 +92,18 @@ export function reworded(reply: string): string {
 /** Reports whether the server lacks a command, or its ACL user may not run it. */
 export function lacksCommand(error: StoreError): boolean {
   return error instanceof Rejection && /: (?:ERR unknown command|NOPERM .* permissions to run)/.test(error.message)
+}
+
+/** Reports whether the server has objected to the words of a command, and not to the command or to a policy. */
+export function rejectsArguments(error: StoreError): boolean {
+  if (!(error instanceof Rejection) || lacksCommand(error) || rejectedPolicy(error)) return false
+  return error.code === 'ERR' || error.code === 'CROSSSLOT'
+}
+
+/** Reports whether the last word of a command may have caused the error. A server that lacks NOBAN can take it for a key. */
+export function mayLackNoban(args: unknown[], error: StoreError): boolean {
+  const rejectsKey = error instanceof Rejection && error.code === 'NOPERM' && !lacksCommand(error)
+  return args.at(-1) === 'NOBAN' && (rejectsKey || rejectsArguments(error))
 }
 
 /** Reports whether a check or a charge has named a policy that limits requests in flight. */

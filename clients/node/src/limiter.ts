@@ -6,7 +6,7 @@ import { waitAtMost } from './deadline.js'
 import { decide, type Decision } from './decision.js'
 import { closedError, type StoreError } from './error.js'
 import { type Key, readKey } from './key.js'
-import type { OnFailure } from './kind.js'
+import type { OnFailure, Waiting } from './kind.js'
 import { isPolicy, type Item, type Limits, readLimits } from './limits.js'
 import { LocalCounts, overZero } from './local.js'
 import { Log, type Logger } from './log.js'
@@ -117,13 +117,17 @@ export class Limiter {
   delegate: Limiter | undefined
 
   /**
-   * Throws a TypeError for a faulty URL or option. A store that is down is no error.
+   * Throws a TypeError for a faulty URL or option, also for a URL that is empty or undefined. A store
+   * that is down is no error.
    *
    * @param url redis://user:password@host:6379/0, rediss:// for TLS, or unix:///path. Further nodes
-   * of a cluster go in ?addr=host:port; with &master_set=name, the addresses are Sentinels. Without
-   * a URL, limits are counted in this process, whatever their failure mode.
+   * of a cluster go in ?addr=host:port; with &master_set=name, the addresses are Sentinels.
    */
-  constructor(url?: string, options: LimiterOptions = {}) {
+  constructor(url: string, options?: LimiterOptions)
+  /** Without a URL, limits are counted in this process, whatever their failure mode. */
+  constructor(options?: LimiterOptions)
+  constructor(...args: unknown[]) {
+    const { url, options } = readArguments(args)
     checkOptions(options, OPTIONS)
     const {
       timeoutMs = 100, tls, prefix = 'rl:', localShare = 1, maxLocalKeys = 50_000, logger = console,
@@ -137,7 +141,6 @@ export class Limiter {
     check(typeof logger.warn === 'function', 'logger needs a method warn')
     check(onDecision === undefined || typeof onDecision === 'function', 'onDecision is a function')
     check(onChargeDropped === undefined || typeof onChargeDropped === 'function', 'onChargeDropped is a function')
-    check(url !== '', 'the URL is empty; pass undefined to count in this process')
     const log = new Log(logger)
     const store = url === undefined ? undefined : new Store(parseUrl(url), tls, timeoutMs, log)
     const outbox = new Outbox(Math.max(timeoutMs, CONNECT_TIMEOUT_MS), (name, tokens, cause) => {
@@ -203,7 +206,7 @@ export class Limiter {
     const id = readKey(key)
     const items = this.#read(id, limits, cost)
     const attempt = async (some: Item[], tryMs: number) => {
-      const decision = await this.#check(id, some, tryMs, signal)
+      const decision = await this.#check(id, some, tryMs, { signal })
       if (decision.error) signal?.throwIfAborted() // its command was not repeated, so the store may be healthy
       return this.#report(decision)
     }
@@ -304,13 +307,13 @@ export class Limiter {
     return closed ? this.#closedTimeoutMs : usualMs
   }
 
-  async #reserve(id: string, items: Item[], usualMs?: number, signal?: AbortSignal): Promise<Reservation> {
+  async #reserve(id: string, items: Item[], usualMs?: number, waiting?: Waiting): Promise<Reservation> {
     const timeoutMs = this.#prepare(items, usualMs)
     const deciding = items.some(isZero)
       ? Promise.resolve({ decision: refuseZero(id, items), steps: [] })
-      : this.#steps.decide(id, items, true, timeoutMs, this.#closed && closedError(), signal)
+      : this.#steps.decide(id, items, true, timeoutMs, this.#closed && closedError(), waiting)
     const reservation = await this.#reservations.open(items, deciding)
-    if (!signal?.aborted) this.#report(reservation.decision)
+    if (!waiting?.signal?.aborted) this.#report(reservation.decision)
     return reservation
   }
 
@@ -318,12 +321,12 @@ export class Limiter {
     return reserveWaiting(this.#pacer, this.#reservations.placeLines, {
       id, items, timeoutMs, signal,
       accounts: items.map(item => this.#accounts.kindOf(item).account(item)),
-      reserve: tryMs => this.#reserve(id, items, tryMs, signal),
+      reserve: tryMs => this.#reserve(id, items, tryMs, { signal }),
       refuse: decision => this.#reservations.open(items, Promise.resolve({ decision, steps: [] })),
     })
   }
 
-  #check(id: string, items: Item[], usualMs?: number, signal?: AbortSignal): Promise<Decision> {
+  #check(id: string, items: Item[], usualMs?: number, waiting?: Waiting): Promise<Decision> {
     const first = items[0]
     if (!first) return Promise.resolve(decide(id, []))
     if (items.some(isZero)) return Promise.resolve(refuseZero(id, items))
@@ -333,19 +336,25 @@ export class Limiter {
     const isPlain = items.length === 1
       || items.every(item => item.id === first.id && isPolicy(item) === isPolicy(first) && !rejections.of(item, false))
     return isPlain
-      ? this.#accounts.ask(this.#store, id, items, timeoutMs, this.#onFailure, signal)
-      : this.#checkInSteps(id, items, timeoutMs, signal)
+      ? this.#accounts.ask(this.#store, id, items, timeoutMs, this.#onFailure, waiting)
+      : this.#checkInSteps(id, items, timeoutMs, waiting)
   }
 
-  #checkInSteps(id: string, items: Item[], timeoutMs: number, signal?: AbortSignal): Promise<Decision> {
-    const deciding = this.#steps.decide(id, items, false, timeoutMs, this.#closed && closedError(), signal)
-    return this.#reservations.track(deciding).then(({ decision }) => decision)
+  #checkInSteps(id: string, items: Item[], timeoutMs: number, waiting?: Waiting): Promise<Decision> {
+    const deciding = this.#steps.decide(id, items, false, timeoutMs, this.#closed && closedError(), waiting)
+    return this.#reservations.track(deciding).then(({ decision, steps }) => {
+      if (passes(decision, waiting)) for (const step of steps) step.passed()
+      return decision
+    })
   }
 
-  /** A policy that the store rejects must not keep it from deciding on the others. */
-  readonly #onFailure: OnFailure = (id, items, error, timeoutMs) => (items.length > 1 && this.#steps.rejections.note(error)
-    ? this.#checkInSteps(id, items, timeoutMs)
-    : this.#accounts.decideLocally(id, items, false, error))
+  readonly #onFailure: OnFailure = (id, items, error, timeoutMs, waiting) => {
+    // A policy that the store rejects must not keep it from deciding on the others.
+    if (items.length > 1 && this.#steps.rejections.note(error)) return this.#checkInSteps(id, items, timeoutMs, waiting)
+    const decision = this.#accounts.decideLocally(id, items, false, error)
+    if (passes(decision, waiting)) this.#accounts.chargeLater(items, error, true)
+    return decision
+  }
 
   #report(decision: Decision, outcome = OUTCOMES[decision.source]): Decision {
     if (this.#closed && !this.#store) decision.error = closedError()
@@ -359,6 +368,22 @@ export class Limiter {
     if (hook) this.log.guard('onDecision', () => hook(decision))
     return decision
   }
+}
+
+/** Tells a URL that was left out from one that is missing by mistake, as from an unset variable. */
+function readArguments(args: unknown[]): { url: string | undefined; options: LimiterOptions } {
+  const [first, options = {}] = args
+  const hasOnlyOptions = args.length === 1 && Object.prototype.toString.call(first) === '[object Object]'
+  if (args.length === 0 || hasOnlyOptions) return { url: undefined, options: first ?? {} }
+  const url = (first ?? '') as string
+  check(String(url).trim(), 'the URL is empty or undefined. To count in this process on purpose, '
+    + 'leave the argument out, as in new Limiter() or new Limiter(options)')
+  return { url, options: options as LimiterOptions }
+}
+
+/** A wait that is cancelled rejects, although a failure mode has allowed its last attempt. */
+function passes(decision: Decision, waiting: Waiting | undefined): boolean {
+  return decision.allowed && !waiting?.signal?.aborted
 }
 
 function refuseZero(id: string, items: Item[]): Decision {

@@ -6,13 +6,14 @@ import { decide, type Decision, type Status } from './decision.js'
 import { NEEDS_RESERVE, StoreError } from './error.js'
 import { type Figures, readFigures, waitOf } from './figures.js'
 import { keyOf, policyIdentity } from './key.js'
-import type { Kind, OnFailure } from './kind.js'
+import type { Kind, OnFailure, Waiting } from './kind.js'
 import { type FailureMode, isPolicy, type Item, type LimitItem, type PolicyItem } from './limits.js'
 import { type Counter, statusOf } from './local.js'
+import { sendToPolicy } from './noban.js'
 import type { Delivery } from './outbox.js'
 import type { Parts } from './parts.js'
 import { localKey, Plans, type PolicyLimit, type Terms } from './plans.js'
-import { limitsPlaces, parseRule, type Rule } from './rule.js'
+import { isLong, limitsPlaces, parseRule, type Rule } from './rule.js'
 import type { Store } from './store.js'
 import { windowAt } from './tally.js'
 
@@ -56,14 +57,15 @@ export class Policies implements Kind<PolicyItem> {
   }
 
   async ask(
-    store: Store, id: string, items: PolicyItem[], timeoutMs: number, onFailure: OnFailure, signal?: AbortSignal,
+    store: Store, id: string, items: PolicyItem[], timeoutMs: number, onFailure: OnFailure, waiting?: Waiting,
   ): Promise<Decision> {
     const args = [policyIdentity((items[0] as PolicyItem).id)]
     for (const { argument, cost } of items) args.push(argument, `${cost}`)
     try {
-      return this.read(id, items, await store.send({ command: 'cl.check', args, timeoutMs, signal }) as Reply, false)
+      const reply = await sendToPolicy(store, { command: 'cl.check', args, timeoutMs, signal: waiting?.signal }, waiting)
+      return this.read(id, items, reply as Reply, false)
     } catch (error) {
-      return onFailure(id, items, error as StoreError, timeoutMs)
+      return onFailure(id, items, error as StoreError, timeoutMs, waiting)
     }
   }
 
@@ -110,14 +112,18 @@ export class Policies implements Kind<PolicyItem> {
     return { command: 'cl.reset', args: [policyIdentity(item.id), item.name] }
   }
 
+  isLong(item: PolicyItem): boolean {
+    const terms = this.#plans.terms(item.id, item)
+    return !terms || rulesOf(terms).some(isLong)
+  }
+
   /**
    * It counts for as long as one of the policy's limits would take it. If those are not known, it is
    * kept for a day from now, whatever its age.
    */
   charge(store: Store, item: PolicyItem, tokens: number, at: number): Charge {
     const terms = this.#plans.terms(item.id, item)
-    const enforced = terms?.limits.map(limit => limit.rule) ?? []
-    const rules = [...enforced, ...(terms?.shadows.map(parseRule) ?? [])].filter(rule => rule.count > 0)
+    const rules = terms ? rulesOf(terms) : []
     const identity = policyIdentity(item.id)
     const givenUpAt = Date.now() + DAY_MS
     const send = (delivery: Delivery, ...rest: string[]) =>
@@ -206,6 +212,11 @@ export function shortestLease([, , , rows]: Reply): number {
 /** A fallback's rule counts only in the failure mode local, which a Limiter without a URL always has. */
 function fallbackOf({ name, rule, fail }: PolicyItem): PolicyLimit[] | undefined {
   return rule && fail === 'local' ? [{ name: `${name}/fallback`, rule, fail }] : undefined
+}
+
+/** Returns the rules that take a charge. */
+function rulesOf({ limits, shadows }: Terms): Rule[] {
+  return [...limits.map(limit => limit.rule), ...shadows.map(parseRule)].filter(rule => rule.count > 0)
 }
 
 /** Returns the instant from which a limit would no longer take tokens that were used at another. */

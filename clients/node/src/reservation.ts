@@ -33,8 +33,8 @@ export type Reservation = Disposal & {
   readonly lost?: AbortSignal
   /**
    * Reports more of the cost, as for each part of a stream. A bare number is for the limits whose
-   * estimate is not 1, or else for those that were given one, or else for all. After the settling,
-   * what goes beyond the settled cost is charged at once.
+   * estimate is not 1, or else for those that were given one, or else for all. It throws a TypeError
+   * if these have several names. After the settling, what goes beyond the settled cost is charged at once.
    */
   add(tokens: Cost): void
   /**
@@ -83,7 +83,7 @@ class Ledger {
 
   /** Changes nothing if it throws. With adds, the cost comes on top of what was reported. */
   report(cost: Cost, adds: boolean): void {
-    const totals = assignCost(this.#items, cost, this.#owner.log)
+    const totals = assignCost(this.#items, cost)
     for (const [item, tokens] of adds ? totals : []) {
       const total = tokens + (this.#reported.get(item) ?? 0)
       checkCost(total)
@@ -121,8 +121,8 @@ const forgotten = new FinalizationRegistry<Ledger>(ledger => void ledger.settle(
 
 /** @internal The open reservations of a Limiter. */
 export class Reservations implements ExitWatcher {
-  readonly log: Log
   readonly placeLines = new PlaceLines()
+  readonly #log: Log
   readonly #accounts: Accounts
   readonly #outbox: Outbox
   readonly #open = new Set<Ledger>()
@@ -131,7 +131,7 @@ export class Reservations implements ExitWatcher {
   #closed = false
 
   constructor(accounts: Accounts, { outbox, log }: Parts) {
-    this.log = log
+    this.#log = log
     this.#accounts = accounts
     this.#outbox = outbox
   }
@@ -186,7 +186,7 @@ export class Reservations implements ExitWatcher {
       return
     }
     const { error } = await this.#accounts.charge(item, tokens, this.#outbox.timeoutMs)
-    if (error) this.log.failed(error, 'charges have not reached the store')
+    if (error) this.#log.failed(error, 'charges have not reached the store')
   }
 
   /** A cost that is only kept starts no work, so the outbox would get no turn of its own. */

@@ -23,6 +23,7 @@ export interface Rule {
   inSeconds: string[]
 }
 
+const HOUR_MS = 3_600_000
 const MAX_TOKENS = 1e15
 export const MAX_LOG_COUNT = 1000
 export const MAX_PERIOD_MS = 36_500 * DAY_MS
@@ -31,7 +32,7 @@ const DEFAULT_LEASE_MS = 60_000
 /** Bounds the cache, since rules may be made of users' data. */
 const MAX_CACHED_RULES = 1000
 
-const UNITS = new Map([['d', DAY_MS], ['h', 3_600_000], ['m', 60_000], ['s', 1000], ['ms', 1]])
+const UNITS = new Map([['d', DAY_MS], ['h', HOUR_MS], ['m', 60_000], ['s', 1000], ['ms', 1]])
 const SHORTEST_DAYS = new Map([['day', 0.5], ['week', 6], ['month', 27], ['year', 364]])
 const RULE = new RegExp(
   '^([^ /]+?) ?(?:(?:r|reqs?|requests?|calls?|tokens?)?(?: ?/ ?| per )((?:[\\d.,_]+ )?[^ ]+)|[rqt]p([smh]))'
@@ -54,6 +55,18 @@ export function parseRule(text: string): Rule {
 /** Reports whether a rule in its canonical spelling limits the requests in flight. */
 export function limitsPlaces(text: string): boolean {
   return text.includes(' concurrent')
+}
+
+/** Returns the time in which an empty bucket fills. */
+export function refillMs({ burst, periodMs, count }: Rule): number {
+  return Math.ceil((burst * periodMs) / count)
+}
+
+/** Reports whether tokens count for over an hour, as those of a budget do. An unlimited bucket counts none. */
+export function isLong(rule: Rule): boolean {
+  if (rule.algorithm === 'concurrent') return false
+  if (rule.algorithm !== 'bucket') return rule.periodMs > HOUR_MS
+  return !rule.unlimited && Math.max(rule.periodMs, refillMs(rule)) > HOUR_MS
 }
 
 export function invalidRule(text: string, fault: string): TypeError {
@@ -98,7 +111,7 @@ function parse(given: string): Rule {
     text: `${unlimited ? 'unlimited' : count}/${named ?? formatDuration(periodMs, DAY_MS)}${option}`,
     algorithm, count, burst, unlimited, periodMs, calendar,
     warning: bucket && !unlimited && count > 0 ? roundingWarning(count, periodMs) : undefined,
-    keySuffix: `${bucket ? count : algorithm.charAt(0)}/${named ?? formatDuration(periodMs, 3_600_000)}`,
+    keySuffix: `${bucket ? count : algorithm.charAt(0)}/${named ?? formatDuration(periodMs, HOUR_MS)}`,
     inMilliseconds: [first, `${count}`, named ?? `${periodMs}`],
     inSeconds: periodMs % 1000 === 0
       ? [first, `${count}`, named ?? `${periodMs / 1000}`]

@@ -5,11 +5,11 @@ import { decide, type Decision, type Status } from './decision.js'
 import type { StoreError } from './error.js'
 import { type Figures, readFigures, waitOf } from './figures.js'
 import { storedKey } from './key.js'
-import type { Kind, OnFailure } from './kind.js'
+import type { Kind, OnFailure, Waiting } from './kind.js'
 import type { LimitItem } from './limits.js'
 import type { Counter } from './local.js'
 import type { Parts } from './parts.js'
-import { MAX_PERIOD_MS, type Rule } from './rule.js'
+import { isLong, MAX_PERIOD_MS, refillMs, type Rule } from './rule.js'
 import type { Store } from './store.js'
 import { Table } from './table.js'
 import { refundEnd, windowAt } from './tally.js'
@@ -33,7 +33,7 @@ export class Rules implements Kind<LimitItem> {
 
   /** The keys have the identity as their hash tag, so one command decides in a cluster too. */
   async ask(
-    store: Store, id: string, items: LimitItem[], timeoutMs: number, onFailure: OnFailure, signal?: AbortSignal,
+    store: Store, id: string, items: LimitItem[], timeoutMs: number, onFailure: OnFailure, waiting?: Waiting,
   ): Promise<Decision> {
     const several = items.length > 1
     const keys: string[] = []
@@ -44,7 +44,7 @@ export class Rules implements Kind<LimitItem> {
       args.push(key, ...(several ? item.rule.inSeconds : item.rule.inMilliseconds), `${item.cost}`)
     }
     try {
-      const reply = await store.send({ command: several ? 'cl.mthrottle' : 'cl.pthrottle', args, timeoutMs, signal })
+      const reply = await store.send({ command: several ? 'cl.mthrottle' : 'cl.pthrottle', args, timeoutMs, signal: waiting?.signal })
       const [, decisive, waitMs, limits] = (several ? reply : [0, 0, -1, [reply]]) as MultiReply
       const now = Date.now()
       const statuses = items.map((item, i) => {
@@ -55,7 +55,7 @@ export class Rules implements Kind<LimitItem> {
       })
       return decide(id, statuses, undefined, statuses[decisive])
     } catch (error) {
-      return onFailure(id, items, error as StoreError, timeoutMs)
+      return onFailure(id, items, error as StoreError, timeoutMs, waiting)
     }
   }
 
@@ -81,6 +81,10 @@ export class Rules implements Kind<LimitItem> {
   counters(item: LimitItem, cost: number): Counter[] {
     const { name, id, rule, fail } = item
     return [{ name, id, rule, fail, cost, least: 0, key: this.account(item) }]
+  }
+
+  isLong({ rule }: LimitItem): boolean {
+    return isLong(rule)
   }
 
   /** A bucket's charge shrinks at its rate while it is kept. */
@@ -133,11 +137,6 @@ export class Rules implements Kind<LimitItem> {
         + `${JSON.stringify(name.slice(0, 80))}. Unless the caller's plan has changed, give them different names`)
     }
   }
-}
-
-/** Returns the time in which an empty bucket fills. */
-export function refillMs({ burst, periodMs, count }: Rule): number {
-  return Math.ceil((burst * periodMs) / count)
 }
 
 /** Returns the largest charge that a key can record. A larger one would fail, and so cost nothing. */

@@ -1,9 +1,12 @@
 // One command of a call, and what the process owes the store for it afterwards.
 import { type Accounts, isUnlimited } from './accounts.js'
 import { keepCharge } from './charges.js'
+import type { Command } from './connection.js'
 import type { Decision } from './decision.js'
 import { ErrorReply, lacksCommand, needsReserve, needsReserveError, NoRoom, Rejection, StoreError, Unanswered } from './error.js'
+import type { Waiting } from './kind.js'
 import { isPolicy, type Item } from './limits.js'
+import { sendToPolicy } from './noban.js'
 import type { Parts } from './parts.js'
 import { type Reply, shortestLease } from './policies.js'
 import { newTicket, Renewal, RESERVATION_TTL_MS } from './renewal.js'
@@ -32,8 +35,7 @@ export interface Call {
   /** Whether the application will settle it. Otherwise it is a plain check. */
   reserving: boolean
   timeoutMs: number
-  /** Aborts if the caller of a waiting call gives up. */
-  signal: AbortSignal | undefined
+  waiting: Waiting | undefined
   /** Notes that the store lacks a command. */
   lacks(command: string, error: StoreError): void
 }
@@ -51,6 +53,8 @@ export class Step {
   #confirmed = false
   /** Whether the failure modes have allowed it, so that the local counts have its estimates. */
   #countedLocally = false
+  /** Why the store has not decided it. */
+  #failure: StoreError | undefined
   /** The accounts in which it counts as a request in flight. */
   #places: string[] = []
 
@@ -61,9 +65,9 @@ export class Step {
 
   /** Sends the plain check for one caller and kind. It rejects if the store fails. */
   async check(store: Store): Promise<Decision> {
-    const { accounts, id, timeoutMs, signal } = this.#call
+    const { accounts, id, timeoutMs, waiting } = this.#call
     try {
-      return this.#answered('plain', await accounts.ask(store, id, this.#items, timeoutMs, undefined, signal))
+      return this.#answered('plain', await accounts.ask(store, id, this.#items, timeoutMs, undefined, waiting))
     } catch (error) {
       if (error instanceof Unanswered) this.#state = 'plain'
       throw error
@@ -72,20 +76,21 @@ export class Step {
 
   /** Sends CL.MCHECK, which nothing can take back. It rejects if the store fails. */
   async mcheck(store: Store): Promise<Decision> {
-    const { accounts, id, timeoutMs, signal } = this.#call
-    const reply = await store.send({ command: 'cl.mcheck', args: accounts.triples(this.#items), timeoutMs, signal }) as Reply
+    const { accounts, id } = this.#call
+    const args = accounts.triples(this.#items)
+    const reply = await this.#send(store, { command: 'cl.mcheck', args }, args[0])
     return this.#answered('ended', accounts.readTriples(id, this.#items, reply, false))
   }
 
   /** Sends CL.RESERVE. It rejects if the store fails. */
   async reserve(store: Store): Promise<Decision> {
-    const { accounts, id, reserving, timeoutMs, signal } = this.#call
+    const { accounts, id, reserving } = this.#call
     this.#ticket = reserving ? newTicket() : newTicket(this.#askedAt + CHECK_TTL_MS)
     const triples = accounts.triples(this.#items)
     const args = [this.#ticket.name, `${reserving ? RESERVATION_TTL_MS : CHECK_TTL_MS}`, ...triples]
     let reply: Reply
     try {
-      reply = await store.send({ command: 'cl.reserve', args, key: triples[0], timeoutMs, signal }) as Reply
+      reply = await this.#send(store, { command: 'cl.reserve', args }, triples[0])
     } catch (error) {
       // Such a command has taken nothing, and its settlement would get the same error.
       const refused = error instanceof Rejection || error instanceof NoRoom
@@ -109,6 +114,7 @@ export class Step {
   decideLocally(error?: StoreError): Decision {
     const { accounts, id, reserving } = this.#call
     const decision = accounts.decideLocally(id, this.#items, reserving, error)
+    this.#failure = error
     this.#countedLocally = decision.allowed
     if (!decision.allowed) return decision
     this.#takePlaces()
@@ -118,6 +124,11 @@ export class Step {
       this.#renew(Math.min(...leases))
     }
     return decision
+  }
+
+  /** Ends the step of a check that is allowed as a whole. The store is to get what the failure modes have allowed. */
+  passed(): void {
+    if (this.#failure) this.#call.accounts.chargeLater(this.#items, this.#failure, this.#state === 'plain')
   }
 
   /** Gives everything back. */
@@ -148,6 +159,12 @@ export class Step {
       await this.#settleByTicket(store, this.#ticket, costOf, now)
     }
     await freed
+  }
+
+  #send(store: Store, command: Command, key: string | Buffer | undefined): Promise<Reply> {
+    const { timeoutMs, waiting } = this.#call
+    const request = { ...command, key, timeoutMs, signal: waiting?.signal }
+    return (this.#items.some(isPolicy) ? sendToPolicy(store, request, waiting) : store.send(request)) as Promise<Reply>
   }
 
   #answered(state: State, decision: Decision): Decision {

@@ -3,6 +3,7 @@
 import { type Accounts, isCounted } from './accounts.js'
 import { decide, type Decision, type Status } from './decision.js'
 import { lacksCommand, type StoreError } from './error.js'
+import type { Waiting } from './kind.js'
 import { inOrder, isPolicy, type Item } from './limits.js'
 import type { Parts } from './parts.js'
 import { Rejections } from './rejections.js'
@@ -47,12 +48,12 @@ export class Steps {
    * ones are given back. With a failure, the store is not asked.
    */
   async decide(
-    id: string, all: Item[], reserving: boolean, timeoutMs: number, failure?: StoreError, signal?: AbortSignal,
+    id: string, all: Item[], reserving: boolean, timeoutMs: number, failure?: StoreError, waiting?: Waiting,
   ): Promise<Outcome> {
     const { store } = this.#parts
     const items = all.filter(isCounted)
     if (items.length === 0) return { decision: decide(id, []), steps: [] }
-    const call = { parts: this.#parts, accounts: this.#accounts, id, reserving, timeoutMs, signal, lacks: this.#noteLack }
+    const call = { parts: this.#parts, accounts: this.#accounts, id, reserving, timeoutMs, waiting, lacks: this.#noteLack }
     if (store && !failure) return this.#ask(store, call, items)
     const step = new Step(call, items)
     const decision = step.decideLocally(failure)

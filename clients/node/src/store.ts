@@ -2,8 +2,9 @@ import { isIP } from 'node:net'
 import { checkServerIdentity, type ConnectionOptions } from 'node:tls'
 import { Connection, type Request } from './connection.js'
 import { waitAtMost } from './deadline.js'
-import { closedError, Interrupted, rejectedPolicy, StoreError, Unreachable } from './error.js'
+import { closedError, Interrupted, mayLackNoban, NotRun, rejectedPolicy, StoreError, Unreachable } from './error.js'
 import type { Log } from './log.js'
+import { LoginState } from './login.js'
 import { performance, sleep } from './timers.js'
 import { announced, type Ask, readRole, readTopology, slotOf, type Topology } from './topology.js'
 import { splitAddress, type Target } from './url.js'
@@ -21,13 +22,11 @@ const MAX_REDIRECTS = 16
 /** The codes of errors that give no reason to read the topology again. */
 const FROM_THE_RIGHT_MASTER = ['ERR', 'NOPERM', 'ASK', 'OOM']
 
-/** Fails the commands that were about to go to a master which may have been replaced. */
-class MasterLost extends StoreError {}
-
 type Answer = Topology & { source: string }
 
 /** Routes commands to a server, to the master that Sentinels name, or within a cluster. */
 export class Store {
+  readonly login = new LoginState()
   readonly #target: Target
   readonly #tls: ConnectionOptions | undefined
   readonly #timeoutMs: number
@@ -68,9 +67,9 @@ export class Store {
   }
 
   /**
-   * Sends a command to the master of its key. It is sent again after a reply which says that it
-   * was not executed, and once if the peer closes the connection. Calls wait for the first attempt
-   * to find the store.
+   * Sends a command to the master of its key. It is sent again after a reply or a closing notice
+   * which says that it was not executed, and once if the peer closes the connection without a
+   * notice. Calls wait for the first attempt to find the store.
    */
   async send(request: Request): Promise<unknown> {
     if (this.#paused) this.#resume()
@@ -87,9 +86,10 @@ export class Store {
           return this.#repeat(request, error)
         }
         const { code, message } = error as StoreError
-        if (error instanceof MasterLost && redirects++ < MAX_REDIRECTS) {
+        if (error instanceof NotRun && !request.signal?.aborted && redirects++ < MAX_REDIRECTS) {
           await this.#awaitMaster(request)
           address = this.#masterOf(key)
+          request = { ...request, asking: false }
           continue
         }
         const mayHaveMoved = error instanceof Unreachable && this.#masters.length > 1 && !request.asking
@@ -154,9 +154,10 @@ export class Store {
   async #repeat(request: Request, first: Interrupted): Promise<unknown> {
     try {
       return await this.send({ ...request, asking: false, atMostOnce: true })
-    } catch (error) {
-      // An unknown policy has failed the first write too, and the call must go on without it.
-      throw rejectedPolicy(error as StoreError) ? error : first.withCause(error as StoreError)
+    } catch (cause) {
+      // An unknown policy or word has failed the first write too, and the call must go on without it.
+      const error = cause as StoreError
+      throw rejectedPolicy(error) || mayLackNoban(request.args, error) ? error : first.withCause(error)
     }
   }
 
@@ -175,7 +176,7 @@ export class Store {
     this.#stale = true
     if (!this.#target.masterSet || address !== this.#masters[0]) return undefined
     this.#relocating ??= this.#refresh(true).then(() => { this.#relocating = undefined })
-    return new MasterLost('DISCONNECTED', `${address}: the connection was lost`)
+    return new NotRun('DISCONNECTED', `${address}: the connection was lost`)
   }
 
   async #awaitMaster({ timeoutMs }: Request): Promise<void> {
@@ -285,7 +286,7 @@ export class Store {
     return (command, ...args) => {
       const send = () => this.#connection(address).send({ command, args, timeoutMs: this.#connectTimeoutMs, background })
       return send().catch((error: unknown) => {
-        if (error instanceof Interrupted) return send()
+        if (error instanceof Interrupted || error instanceof NotRun) return send()
         throw error
       })
     }
@@ -301,6 +302,10 @@ export class Store {
         username, password, tls: this.#tlsFor(address),
         db: isSentinel ? 0 : target.db, timeoutMs: this.#timeoutMs, connectTimeoutMs: this.#connectTimeoutMs,
         onLost: () => this.#onLost(address),
+        onLogin: rejection => {
+          if (rejection) this.login.rejected(rejection)
+          else if (!isSentinel) this.login.worked()
+        },
       })
       this.#connections.set(address, connection)
     }

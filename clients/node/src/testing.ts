@@ -28,6 +28,8 @@ export interface TestServer {
   readonly send: (command: string, ...args: (string | number | Buffer)[]) => Promise<unknown>
   /** Lets so many milliseconds pass on the server, at once. This process's clock stays as it is. */
   readonly advance: (ms: number) => Promise<void>
+  /** Stops the server's clock, so that no token comes back during the test. From then on, only advance moves it. */
+  readonly stopClock: () => Promise<void>
   /**
    * Restores the application's Limiter, and ends the server. It rejects if the server has rejected any
    * client's call, if a call has named an unknown plan, or if the Limiter has decided one by itself.
@@ -85,7 +87,7 @@ async function start(policyFile: string | URL, options: TestServerOptions, by: '
   // It is apart from the Limiter's connection, which the application may close.
   const connection = new Connection(child.address, {
     username: undefined, password: undefined, tls: undefined, db: 0,
-    timeoutMs: TIMEOUT_MS, connectTimeoutMs: TIMEOUT_MS, onLost: () => undefined,
+    timeoutMs: TIMEOUT_MS, connectTimeoutMs: TIMEOUT_MS, onLost: () => undefined, onLogin: () => undefined,
   })
   const request: TestServer['send'] = (command, ...args) =>
     connection.send({ command, args: args.map(arg => (typeof arg === 'number' ? `${arg}` : arg)), timeoutMs: TIMEOUT_MS })
@@ -115,7 +117,8 @@ async function start(policyFile: string | URL, options: TestServerOptions, by: '
       throw error
     })
   }
-  return { url, limiter, send, stop, advance: ms => advance(send, ms) }
+  const stopClock = async () => { await send('DEBUG', 'STOP-CLOCK') }
+  return { url, limiter, send, stop, stopClock, advance: ms => advance(send, ms) }
 }
 
 async function advance(send: TestServer['send'], ms: number): Promise<void> {

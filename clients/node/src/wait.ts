@@ -6,7 +6,7 @@ import { decide, type Decision, hasFigures, type Status } from './decision.js'
 import { inOrder, isPolicy, type Item, type LimitItem } from './limits.js'
 import type { Pacer } from './pacer.js'
 import { RefusedError } from './refused.js'
-import { refillMs } from './rules.js'
+import { refillMs } from './rule.js'
 import type { TurnQueue } from './turns.js'
 import { type LineCall, RETRY_INTERVAL_MS, WaitingCall } from './waiting-call.js'
 

@@ -136,7 +136,14 @@ test('without a URL, every failure mode counts, and a policy needs a fallback', 
   const { allowed, error } = await limiter.check('a', 'api')
   assert.deepEqual([allowed, error.code], [false, 'MISCONFIGURED'])
   assert.match(limiter.lines[1], /needs a fallback/)
-  for (const url of ['', null, { timeoutMs: 5 }]) assert.throws(() => new Limiter(url), /^TypeError: cellserver: .*URL/)
+})
+
+test('a URL that is given but empty is an error', () => {
+  for (const args of ['', ' \n', null, undefined].flatMap(url => [[url], [url, { timeoutMs: 5 }]])) {
+    assert.throws(() => new Limiter(...args), /^TypeError: cellserver: the URL is empty.*leave the argument out/, JSON.stringify(args))
+  }
+  assert.throws(() => new Limiter({ url: 'redis://host' }), /unknown option "url"/)
+  assert.throws(() => new Limiter({}, {}), /invalid URL/)
 })
 
 test('hooks see each decision once, and their faults are logged', async t => {
@@ -155,10 +162,10 @@ test('hooks see each decision once, and their faults are logged', async t => {
   await limiter.close()
   await nextTurn()
   assert.deepEqual(seen, ['local', 'fail_open', 'fail_closed'])
-  for (const text of ['onDecision has failed: Error: no metrics', 'onChargeDropped has failed: Error: no counter', 'dropped 7 tokens for "budget"']) {
+  for (const text of ['onDecision has failed: Error: no metrics', 'onChargeDropped has failed: Error: no counter', 'dropped 8 tokens for "budget"']) {
     assert.equal(limiter.lines.filter(line => line.includes(text)).length, 1, text)
   }
-  assert.throws(() => new Limiter(undefined, { onDecision: 'x' }), /onDecision is a function/)
+  assert.throws(() => new Limiter({ onDecision: 'x' }), /onDecision is a function/)
 })
 
 test('windows that share a counter are logged once, and plans are not', async t => {

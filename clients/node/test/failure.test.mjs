@@ -5,7 +5,7 @@ import { describe, test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { Connection } from '../dist/connection.js'
-import { connected, countAllowed, freePort, inTurn, newLimiter, root, run, startServer, times, until } from './harness.mjs'
+import { connected, countAllowed, freePort, inTurn, newLimiter, root, run, startServer, times, until, usedOf } from './harness.mjs'
 
 const limit = { name: 'api', rule: '1000/1d log' }
 const used = async (server, id) => 1000 - Number((await server.cli('CL.PROBE', `rl:{${id}}:api:l/24h`, 'LOG', 1000, 86400, 0)).split('\n')[2])
@@ -24,8 +24,9 @@ async function startProxy(t, server) {
 }
 
 describe('a failing store', { concurrency: true }, () => {
-  test('down at the start: each failure mode decides and is logged, and only charges are sent later', async t => {
+  test('down at the start: each failure mode decides and is logged, and a short limit gets only its charges later', async t => {
     const port = await freePort(), limiter = newLimiter(t, `redis://127.0.0.1:${port}`)
+    const limit = { name: 'api', rule: '1000/1h log' }
     for (const [fail, source, allowed] of [['local', 'local', 1000], ['open', 'fail_open', 1010], ['closed', 'fail_closed', 0]]) {
       const decisions = await times(1010, () => limiter.check('a', { ...limit, fail }))
       assert.deepEqual([countAllowed(decisions), decisions[0].source, decisions[0].error.code], [allowed, source, 'ECONNREFUSED'])
@@ -42,7 +43,7 @@ describe('a failing store', { concurrency: true }, () => {
     await connected(limiter)
     assert.match(limiter.lines.at(-1), /the store decides again/)
     await limiter.close()
-    assert.equal(await used(server, 'a'), 5)
+    assert.equal(await usedOf(server, 'rl:{a}:api:l/1h', limit.rule), 5)
   })
 
   test('an outage gives no fresh allowance, and a restart ends it', async t => {

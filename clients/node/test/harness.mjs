@@ -141,7 +141,8 @@ export async function inSync(master, replica) {
 /** Returns a Limiter whose log lines are in its property lines. */
 export function newLimiter(t, url, options) {
   const lines = []
-  const limiter = new Limiter(url, { timeoutMs: PATIENT, logger: { warn: line => lines.push(line) }, ...options })
+  const settings = { timeoutMs: PATIENT, logger: { warn: line => lines.push(line) }, ...options }
+  const limiter = url === undefined ? new Limiter(settings) : new Limiter(url, settings)
   t.after(() => limiter.close())
   return Object.assign(limiter, { lines })
 }

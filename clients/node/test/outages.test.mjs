@@ -6,7 +6,8 @@ import { test } from 'node:test'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Outbox, MAX_KEPT_CHARGES } from '../dist/outbox.js'
 import { keepCharge } from '../dist/charges.js'
-import { NoRoom, replyError, StoreError, Unanswered } from '../dist/error.js'
+import { NoRoom, replyError, storeError, StoreError, Unanswered } from '../dist/error.js'
+import { rejectsLogin } from '../dist/login.js'
 import { Store } from '../dist/store.js'
 import { countAllowed, folder, inTurn, newLimiter, root } from './harness.mjs'
 
@@ -24,13 +25,20 @@ class FakeStore {
     this.replies = replies
   }
 
-  async send(request) {
+  /** It tells login what a connection would. login.test.mjs has the real handshakes. */
+  async send(request, login) {
     if (this.state.store === 'down') throw new StoreError('ECONNREFUSED', 'down')
+    if (this.state.login_error) {
+      const cause = { name: 'ReplyError', message: this.state.login_error, command: { name: 'hello' } }
+      if (rejectsLogin(cause)) login.rejected(storeError('fake', cause))
+      throw storeError('fake', cause)
+    }
     if (this.state.store === 'stopped') {
       const late = new Promise((resolve, reject) => this.#unanswered.push({ request, resolve, reject }))
       late.catch(() => {}) // only a plain charge waits for it
       throw new Unanswered(new StoreError('TIMEOUT', 'stopped'), 'fake', late)
     }
+    login.worked()
     return this.#answer(request).catch(cause => { throw replyError('fake', cause) })
   }
 
@@ -68,6 +76,7 @@ function assertDecision(decision, step) {
   const outcome = decision.allowed ? 'allowed' : decision.blocked ? 'blocked' : decision.overLimit ? 'over' : 'failed'
   const got = { outcome, source: decision.source, remaining: decision.decisive?.remaining }
   for (const field in got) if (field in step) assert.equal(got[field], step[field], field)
+  if (step.error_text) assert.match(decision.error.message, new RegExp(step.error_text))
   if (step.retry_after_ms < 0) assert.equal(decision.retryAfterMs, 0)
   if (step.retry_after_ms > 0) assertWithinSlack(decision.retryAfterMs, step.retry_after_ms - file.slack_ms, 'the wait')
 }
@@ -88,7 +97,7 @@ function player(t, localShare, limits = file.limits, replies = file.replies) {
   let reservation
   const store = new FakeStore(replies)
   t.mock.method(Date, 'now', () => now)
-  t.mock.method(Store.prototype, 'send', request => store.send(request))
+  t.mock.method(Store.prototype, 'send', function (request) { return store.send(request, this.login) })
   const uses = ['keep', 'await'].map(name => t.mock.method(Outbox.prototype, name).mock)
   const onChargeDropped = (name, tokens) => { dropped[name] = (dropped[name] ?? 0) + tokens }
   const limiter = newLimiter(t, `unix://${folder()}/none`, { localShare, onChargeDropped })
@@ -136,9 +145,10 @@ function player(t, localShare, limits = file.limits, replies = file.replies) {
   }
 }
 
-for (const { about, local_share, steps } of file.scenarios) {
+for (const { about, local_share, login_error, steps } of file.scenarios) {
   test(about, async t => {
     const play = player(t, local_share)
+    if (login_error) await play({ store: 'up', login_error })
     for (const [i, step] of steps.entries()) {
       await play(step).catch(cause => { throw new Error(`step ${i}, ${JSON.stringify(step)}: ${cause.message}`, { cause }) })
     }
@@ -154,7 +164,7 @@ const old = { store: 'up', reply: 'window, 80 left', no_tickets: true }
 
 for (const [about, steps] of Object.entries({
   'a plain check without a reply leaves only the cost above its estimate certain': [
-    old, { reserve: ['window'], cost: 0 }, { store: 'stopped' }, { reserve: ['window', 'all'], cost: 20 }, { settle: 35 }, old,
+    old, { reserve: ['window'], cost: 0 }, { store: 'stopped' }, { reserve: ['window', 'all'], cost: 20 }, { settle: { quota: 35, all: 35 } }, old,
     {
       sent: [
         { command: 'CL.PDEBIT rl:{alice}:quota:w/10m WINDOW 100 600000 15' },
@@ -178,7 +188,7 @@ for (const [about, steps] of Object.entries({
   'a charge with an ID is kept once, counts locally once, and is sent again for a day': [
     tokensUp, { check: ['tokens'] }, { store: 'stopped' }, { charge: ['tokens'], tokens: 50, options: { id: 'a' } }, { store: 'down' },
     { charge: ['tokens'], tokens: 50, options: { id: 'a' } }, { check: ['tokens'], remaining: 749 }, { advance_ms: DAY_MS / 4 }, tokensUp,
-    { sent: [{ command: 'CL.SETTLE alice tokens 50', ago_ms: DAY_MS / 4 }] },
+    { sent: ['CL.SETTLE alice tokens 50', 'CL.CHARGE alice tokens 1'].map(command => ({ command, ago_ms: DAY_MS / 4 })) },
     { store: 'down' }, { charge: ['tokens'], tokens: 9, options: { id: 'b' } }, { charge: ['tokens'], tokens: 9, options: { id: 'b' } },
     { advance_ms: DAY_MS }, tokensUp, { sent: [], dropped: { tokens: 9 } },
   ],

@@ -127,7 +127,7 @@ describe('reservations', { concurrency: 3 }, () => {
   test('a cost that is wrong changes nothing', async t => {
     const { limiter, endsAt } = await start(t)
     const reservation = await limiter.reserve('a', ['streams', 'tokens', budget], { cost: { Tokens: 50, budget: 9 } })
-    assert.throws(() => reservation.add(7), /name those that the cost is for, as in \{ "tokens": 7 \}/)
+    assert.throws(() => reservation.add(7), /could be for "tokens" or "budget", so name its limit, as in \{ "tokens": 7 \}/)
     reservation.add({ tokens: 3 })
     for (const cost of [new Map([['tokens', 1]]), [1], { tokens: undefined }, { tokens: 1, budget: -1 }, { tokens: Number.MAX_SAFE_INTEGER }]) {
       assert.throws(() => reservation.add(cost), /^TypeError: cellserver: a cost/)
@@ -136,6 +136,15 @@ describe('reservations', { concurrency: 3 }, () => {
     reservation.signal.addEventListener('abort', () => reservation.add({ tokens: 1 }))
     await reservation.settle()
     await endsAt('a', [4, 0])
+  })
+
+  test('a cost without a name skips a limit on requests in flight only if the call shows that it is one', async t => {
+    const { limiter, endsAt } = await start(t)
+    const reservation = await limiter.reserve('a', ['streams', 'tokens'], { cost: 50 })
+    await assert.rejects(reservation.settle(7), /could be for "streams" or "tokens"/)
+    await reservation.settle({ tokens: 0 })
+    await (await limiter.reserve('a', [{ policy: 'streams', fallback: '5 concurrent' }, 'tokens'], { cost: 50 })).settle(7)
+    await endsAt('a', [7, 0])
   })
 
   test('a proxy that accepts and closes loses no charge', async t => {
@@ -156,7 +165,7 @@ describe('reservations', { concurrency: 3 }, () => {
     await network.set('stalled')
     const calls = [limiter.charge('a', budget, 7), limiter.check('a', budget), limiter.reserve('a', { ...budget, cost: 20 })]
     await limiter.close()
-    assert.deepEqual(dropped.toSorted(), ['budget 20 CLOSED', 'budget 7 CLOSED', 'tokens 7000 CLOSED'])
+    assert.deepEqual(dropped.toSorted(), ['budget 1 CLOSED', 'budget 20 CLOSED', 'budget 7 CLOSED', 'tokens 7000 CLOSED'])
     assert.equal(reservation.signal.aborted, true)
     assert.equal((await Promise.all(calls))[1].source, 'local')
     await (await limiter.reserve('b', budget)).settle(3)

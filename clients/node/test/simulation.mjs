@@ -5,7 +5,7 @@ import { Store } from '../dist/store.js'
 import { folder, newLimiter } from './harness.mjs'
 
 /** Replaces a method until the test ends. The runner's mocks would record each of a million calls. */
-function replace(t, object, name, value) {
+export function replace(t, object, name, value) {
   const original = object[name]
   object[name] = value
   t.after(() => { object[name] = original })

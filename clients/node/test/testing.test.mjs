@@ -9,7 +9,10 @@ import { pathToFileURL } from 'node:url'
 import { rateLimit } from 'cellserver/express'
 import { startServer as startTestServer, withServer } from 'cellserver/testing'
 import express from 'express'
-import { folder, newLimiter, PATIENT, pathWithServer, policies, policyFile, request, root, run, startServer, times, until, usedOf } from './harness.mjs'
+import {
+  countAllowed, folder, inTurn, newLimiter, PATIENT, pathWithServer, policies, policyFile, request, root, run, startServer, times, until,
+  usedOf,
+} from './harness.mjs'
 
 process.env.PATH = pathWithServer()
 const [, file] = policies
@@ -92,6 +95,13 @@ test('the cases that the libraries share', async () => {
     for (const faulty of [-1, NaN, '1h', undefined, 1e16]) await assert.rejects(advance(faulty), /the time (is|must be)/)
     // A test may expect the error of its own command.
     for (const { command, text } of cases.rejected) await assert.rejects(send(...command.split(' ')), new RegExp(text))
+  })
+  await withServer(shared, async ({ limiter, advance, stopClock }) => {
+    await stopClock()
+    for (const { advance_ms, policy, calls, allowed } of cases.stopped) {
+      await advance(advance_ms)
+      assert.equal(countAllowed(await inTurn(calls, () => limiter.check('a', policy))), allowed, `${policy} after ${advance_ms}`)
+    }
   })
   for (const { command, text } of cases.rejected) {
     await assert.rejects(withServer(shared, ({ url }) => run('redis-cli', ['-u', url, ...command.split(' ')])), new RegExp(text))
