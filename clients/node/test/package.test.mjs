@@ -167,7 +167,9 @@ test('the packed package', { concurrency: 3 }, async t => {
       writeFileSync(join(here.cwd, 'config.capnp'), workerdConfig(port))
       const workerd = (await run(process.execPath, ['-p', "require('workerd').default"], here)).stdout.trim()
       await startProcess(t, port, workerd, ['serve', 'config.capnp'], here)
-      assert.deepEqual(await inTurn(7, async () => (await request(port)).status), [200, 200, 200, 200, 200, 429, 429])
+      const from = async i => (await request(port, '/', { headers: { 'cf-connecting-ip': `2001:db8::${i}` } })).status
+      assert.deepEqual(await inTurn(7, from), [200, 200, 200, 200, 200, 429, 429])
+      assert.equal(await store.cli('KEYS', '*'), 'rl:{2001:db8::/64}:api:5/1h')
       await store.kill()
       assert.equal((await request(port)).status, 503)
     }),
