@@ -83,6 +83,8 @@ class Ledger {
 
   /** Changes nothing if it throws. With adds, the cost comes on top of what was reported. */
   report(cost: Cost, adds: boolean): void {
+    // No limit of a refused reservation takes a cost, so a number needs no name.
+    if (typeof cost === 'number' && !this.#outcome.decision.allowed) return checkCost(cost)
     const totals = assignCost(this.#items, cost)
     for (const [item, tokens] of adds ? totals : []) {
       const total = tokens + (this.#reported.get(item) ?? 0)
