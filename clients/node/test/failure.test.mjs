@@ -88,7 +88,8 @@ describe('a failing store', { concurrency: true }, () => {
     await server.cli('CLIENT', 'KILL', 'TYPE', 'normal')
     await server.pause()
     await limiter.check('notices the loss', limit)
-    await until(async () => (await limiter.check('a', limit)).error.code === 'TIMEOUT')
+    // A call that passed would be charged later.
+    await until(async () => (await limiter.check('a', { ...limit, fail: 'closed' })).error.code === 'TIMEOUT')
     server.resume()
     await connected(limiter)
     assert.equal(await used(server, 'a'), 0)
