@@ -65,17 +65,20 @@ def test_keys_may_be_async_missing_or_any_usual_id(site, server):
     async def limits(_):
         return TWO
 
-    for key in uuid.UUID(int=7), 2**70, b"bytes", None:
+    for key in uuid.UUID(int=7), 2**70, 0, b"bytes", None:
         for function in lambda _, key=key: key, lambda _, key=key: later(key):
             assert site(limits, key=function)().status == 200
         assert site(TWO, key=lambda _, key=key: key)().status == 429
     stored = {key.split("}")[0] for key in server.call("KEYS", "*")}
-    assert stored == {f"rl:{{{key}" for key in (uuid.UUID(int=7), 2**70, "bytes", PEER)}
+    assert stored == {f"rl:{{{key}" for key in (uuid.UUID(int=7), 2**70, 0, "bytes", PEER)}
 
 
-@pytest.mark.parametrize("key", [{}, {"key": lambda _: None}, {"key": Header("X-Key")}])
+@pytest.mark.parametrize(
+    "key",
+    [None, lambda _: None, lambda _: "", Header("X-Key"), Header("X-Key", lambda _: "")],
+)
 def test_address_applies_wherever_the_address_is_the_key(site, key, caplog):
-    call = site(TWO, address=ClientAddress(PEER), **key)
+    call = site(TWO, address=ClientAddress(PEER), **{"key": key} if key else {})
     for client in "203.0.113.1", "203.0.113.2":
         assert statuses(call, headers=[("X-Forwarded-For", client)]) == [200, 200, 429]
     assert not [message for message in warnings(caplog) if "Forwarded" in message]
@@ -88,6 +91,21 @@ def test_an_ignored_forwarded_address_is_logged_once(site, caplog):
     answers = [call(headers=[("X-Forwarded-For", f"203.0.113.{i}")]).status for i in range(3)]
     assert answers == [200, 429, 429]
     assert sum("X-Forwarded-For is ignored" in message for message in warnings(caplog)) == 1
+
+
+def test_a_peer_without_an_address_needs_the_setting_that_the_warning_names(site, caplog):
+    def as_under_mangum(call, forwarded):
+        return call(peer=forwarded, headers=[("X-Forwarded-For", forwarded)]).status
+
+    clients = [f"203.0.113.{i}, 10.0.0.9" for i in range(3)]
+    call = site(TWO, address=ClientAddress("10.0.0.0/8"))
+    assert [as_under_mangum(call, each) for each in clients] == [200, 200, 429]
+    assert sum("trust_unix_socket=True" in message for message in warnings(caplog)) == 1
+    call = site(TWO, address=ClientAddress("10.0.0.0/8", trust_unix_socket=True))
+    assert [as_under_mangum(call, each) for each in clients] == [200, 200, 200]
+    # What the client puts first is no address with a port or a zone.
+    forged = [f"{own}, {clients[0]}" for own in ("198.51.100.1:1", "[2001:db8::1]:1", "fe80::1%a")]
+    assert [as_under_mangum(call, each) for each in forged] == [200, 429, 429]
 
 
 def test_the_key_is_the_header_that_authentication_has_set(site):

@@ -16,6 +16,7 @@ from cellserver import (
     Rule,
     Status,
     StoreError,
+    address_key,
     response_headers,
 )
 from cellserver._commands import check_words, read
@@ -86,6 +87,8 @@ def test_address(case):
     )
     for request in requests(case["peer"], "X-Forwarded-For", case["forwarded_for"]):
         assert key(request) == case["key"]
+    if not case["forwarded_for"] and "ipv6_bits" not in case:
+        assert address_key(case["peer"]) == case["key"]
 
 
 def seconds(ms):

@@ -9,7 +9,7 @@ The modules asgi, wsgi, fastapi, flask, django and drf turn decisions into HTTP 
 from ._decision import Decision, Limit, Policy, Refused, Status
 from ._errors import StoreError
 from ._http import EXPOSE_HEADERS, response_headers
-from ._keys import ClientAddress, Header
+from ._keys import ClientAddress, Header, address_key
 from ._limiter import Limiter
 from ._reservation import Reservation
 from ._rule import Rule
@@ -29,5 +29,6 @@ __all__ = [
     "Rule",
     "Status",
     "StoreError",
+    "address_key",
     "response_headers",
 ]

@@ -17,6 +17,7 @@ _log = logging.getLogger("cellserver")
 
 _HOST_AND_PORT = re.compile(r"\[([^\[\]]*)\](?::[^:\[\]]*)?|([^:\[\]]*):[^:\[\]]*")
 _MAX_ADDRESS_LENGTH = 100  # with a zone and a port; it bounds the cache
+_IPV6_BITS = 64  # one subscriber can use every address of such a prefix
 
 _NAT64_WELL_KNOWN = IPv6Network("64:ff9b::/96")
 _NAT64 = IPv6Network("64:ff9b::/47")  # with the range for local use
@@ -35,6 +36,11 @@ _REMOVED = (
     " --trusted-proxy-headers=x-forwarded-for, or all clients share one limit"
 )
 _NO_ADDRESS = "a request has no client address. All such requests share one limit"
+_NO_PEER = (
+    "X-Forwarded-For is ignored, because the peer has no IP address, as on a Unix socket or AWS"
+    " Lambda. If only your proxy can reach the application, pass trust_unix_socket=True to"
+    " ClientAddress, or all clients share one limit"
+)
 
 _SCHEMES = {
     scheme.lower(): scheme
@@ -106,13 +112,29 @@ def peer_is_gone(request: Any) -> bool:
     return not request.get("client") and port is not None and _parse(str(host)) is not None
 
 
+def is_empty(key: object) -> bool:
+    """Report whether a key function has named no caller. The ID 0 is one."""
+    return key is None or (isinstance(key, str | bytes) and not key)
+
+
+def address_key(address: str | None) -> str:
+    """Return the key by which the middleware counts an IP address, which may have a port.
+
+    An IPv6 address gives its /64, unless it stands for an IPv4 address. Anything that is not one
+    address gives `unknown`.
+    """
+    client = _parse(address or "")
+    return UNKNOWN if client is None else _key(client, _IPV6_BITS)
+
+
 class ClientAddress:
     """The default key: an IPv4 address, an IPv6 prefix such as `2001:db8::/64`, or `unknown`.
 
     Args:
         trusted_proxies: the networks of your own proxies. X-Forwarded-For is read from the right,
-            and only through those, since any client can send it.
-        trust_unix_socket: whether the peer of a Unix socket is such a proxy.
+            and only through those, since any client can send it. A /0 raises ValueError.
+        trust_unix_socket: whether a peer without an IP address is such a proxy, as on a Unix socket
+            or under Mangum on AWS Lambda.
         ipv6_bits: the length of the prefix that identifies an IPv6 client.
     """
 
@@ -121,7 +143,7 @@ class ClientAddress:
         trusted_proxies: Iterable[str] = (),
         *,
         trust_unix_socket: bool = False,
-        ipv6_bits: int = 64,
+        ipv6_bits: int = _IPV6_BITS,
     ) -> None:
         if isinstance(trusted_proxies, str):
             trusted_proxies = [trusted_proxies]
@@ -137,7 +159,7 @@ class ClientAddress:
             return UNKNOWN
         client = _parse(peer)
         forwarded = ",".join(header_lines(request, "x-forwarded-for"))
-        trusted = self._trusts(client) if peer else self._trust_unix_socket
+        trusted = self._trust_unix_socket if client is None else self._trusts(client)
         if trusted:
             for entry in reversed(forwarded.split(",")):
                 if (hop := _parse(entry)) is None:  # what lies to its left may be the client's own
@@ -146,10 +168,10 @@ class ClientAddress:
                 if not self._trusts(client):
                     break
         if forwarded and not trusted:
+            if client is None:
+                self._warn(_NO_PEER)
             # A peer that the header lists was taken from it, by the server or by middleware.
-            if _IGNORED not in self._warned and (
-                client is None or client not in map(_parse, forwarded.split(","))
-            ):
+            elif _IGNORED not in self._warned and client not in map(_parse, forwarded.split(",")):
                 self._warn(_IGNORED)
         elif not forwarded and _is_waitress(request):
             if trusted or client is None or client.is_loopback:
@@ -163,8 +185,8 @@ class ClientAddress:
             self._warned.add(message)
             _log.warning(message)
 
-    def _trusts(self, address: _IP | None) -> bool:
-        if address is None or not self._trusted:
+    def _trusts(self, address: _IP) -> bool:
+        if not self._trusted:
             return False
         return any(address in network for network in self._trusted)
 
@@ -176,7 +198,12 @@ def _is_waitress(request: Any) -> bool:
 def _network(text: str) -> IPv4Network | IPv6Network:
     network = ip_network(text, strict=False)
     if isinstance(network, IPv6Network) and (mapped := network.network_address.ipv4_mapped):
-        return IPv4Network((mapped, network.prefixlen - 96))
+        network = IPv4Network((mapped, network.prefixlen - 96))
+    if not network.prefixlen:
+        raise ValueError(
+            f"trusting {text} would let any client choose its address; list your proxies' own"
+            " networks, or pass trust_unix_socket=True if the peer has no IP address"
+        )
     return network
 
 
@@ -187,6 +214,10 @@ def _parse(text: str) -> _IP | None:
 
 @lru_cache(maxsize=4096)
 def _parse_short(text: str) -> _IP | None:
+    # Mangum gives all of X-Forwarded-For as the peer. What follows the client's own first entry
+    # must not pass for that entry's port or zone.
+    if "," in text:
+        return None
     if match := _HOST_AND_PORT.fullmatch(text):
         text = match[1] or match[2] or ""
     try:
@@ -224,13 +255,16 @@ class Header:
             raise ValueError(f"the header {name!r} cannot identify a caller; write a key function")
 
     def _or_address(self, address: ClientAddress) -> Header:
-        """Return a Header that falls back to `address`, unless this one has its own fallback."""
-        return Header(self._name, self._fallback or address)
+        """Return a Header that falls back to `address`, unless its own fallback gives a key."""
+        header = Header(self._name, self._fallback)
+        header._address = address
+        return header
 
     def __call__(self, request: Any) -> str:
         value = _header_value(request, self._name).strip(" \t")
         if not value:
-            return f"{self._name}@{(self._fallback or self._address)(request)}"
+            own = self._fallback(request) if self._fallback else None
+            return f"{self._name}@{self._address(request) if is_empty(own) else own}"
         if self._name in ("authorization", "proxy-authorization"):
             value = _usual_credentials(value)
         digest = hashlib.sha256(value.encode("latin-1", "backslashreplace")).hexdigest()

@@ -9,7 +9,7 @@ from uuid import uuid4
 from weakref import WeakKeyDictionary
 
 from ._decision import Decision, Limit, Policy, Refused, validate_limits
-from ._keys import UNKNOWN, ClientAddress, Header, peer_is_gone
+from ._keys import UNKNOWN, ClientAddress, Header, is_empty, peer_is_gone
 from ._limiter import Key, Limiter
 from ._reservation import Reservation
 from ._triples import EXEMPT, make_triples
@@ -197,7 +197,8 @@ def caller(
             return None
     if not needed:
         return ""
-    key = address(request) if key is None else key
+    if key is None or is_empty(key):
+        key = address(request)
     return None if _is_gone(request, key) else key
 
 

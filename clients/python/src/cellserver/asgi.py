@@ -38,7 +38,7 @@ class RateLimitMiddleware:
     """Limits HTTP requests and WebSocket handshakes, and adds the headers to each response.
 
     `limits` may be a function of the scope, which exempts a request by returning an empty list.
-    `key` is one too; without it, or if it returns None, `address` identifies the caller.
+    `key` is one too; without it, or if it returns None or "", `address` identifies the caller.
     `on_refusal(scope, decision)` may return an ASGI application, such as Starlette's Response. The
     application finds the request's decisions in `scope["cellserver.decisions"]`.
     """

@@ -47,7 +47,7 @@ def rate_limit[View: Callable[..., Any]](
     """Return a decorator that limits a view, a view class or one of its methods, sync or async.
 
     `limits` may be a function of the request, which exempts it by returning an empty list. `key` is
-    one too; without it, or if it returns None, `address` identifies the caller.
+    one too; without it, or if it returns None or "", `address` identifies the caller.
     `on_refusal(request, decision)` may return a response. All three may use the database.
     """
     settings = Settings(limiter, limits, key, address, on_refusal, run)

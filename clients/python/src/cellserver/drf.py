@@ -45,7 +45,7 @@ class RateLimitThrottle(BaseThrottle):
     """Subclass it and set `limiter` and `limits`.
 
     `limits` and `key` may be functions of the request. Override `get_limits` or `get_key` to use
-    the view too. An empty list of limits exempts a request, and a key of None leaves the caller to
+    the view too. An empty list of limits exempts a request, and a key of None or "" leaves it to
     `address`. `on_refusal(request, decision)` may return a response, or raise an APIException.
 
     If one of a view's throttles of this kind refuses, none of them keeps the request's tokens.

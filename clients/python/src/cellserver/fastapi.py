@@ -46,7 +46,7 @@ def rate_limit(
     """Return a dependency that gives the Decision, or raises HTTPException for a refusal.
 
     `limits` may be a function of the request, which exempts it by returning an empty list. `key` is
-    one too, and either may be `Depends(...)`. Without `key`, or if it gives None, `address`
+    one too, and either may be `Depends(...)`. Without `key`, or if it gives None or "", `address`
     identifies the caller. `on_refusal(request, decision)` may return a Response.
     """
     settings = _settings(limiter, limits, key, address, on_refusal)

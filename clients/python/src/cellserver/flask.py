@@ -36,7 +36,7 @@ def rate_limit[View: Callable[..., Any]](
     """Return a decorator that limits a view. It goes below the route, and below authentication.
 
     `limits` may be a function of the request, which exempts it by returning an empty list. `key` is
-    one too; without it, or if it returns None, `address` identifies the caller.
+    one too; without it, or if it returns None or "", `address` identifies the caller.
     `on_refusal(request, decision)` may return what a view may. All three can use `flask.g`.
     """
     settings = Settings(limiter, limits, key, address, on_refusal)

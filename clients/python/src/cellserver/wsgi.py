@@ -29,7 +29,7 @@ class RateLimitMiddleware:
     """Limits requests, and adds the headers to each response.
 
     `limits` may be a function of the environ, which exempts a request by returning an empty list.
-    `key` is one too; without it, or if it returns None, `address` identifies the caller.
+    `key` is one too; without it, or if it returns None or "", `address` identifies the caller.
     `on_refusal(environ, decision)` may return a WSGI application, such as Werkzeug's Response. The
     application finds the request's decisions in `environ["cellserver.decisions"]`.
     """
