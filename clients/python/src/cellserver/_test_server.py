@@ -17,6 +17,9 @@ from ._url import parse_url
 
 __unittest = True  # keeps this module's frames out of unittest's tracebacks
 
+# After these commands, a server is not reused: FLUSHALL does not undo them.
+_PERMANENT = ("CONFIG", "ACL", "DEBUG ADVANCE-CLOCK", "DEBUG STOP-CLOCK")
+
 
 class Server:
     """A test's server: its `url`, and a `limiter` that uses it."""
@@ -34,7 +37,8 @@ class Server:
         """
         if not words or not all(isinstance(word, str | bytes | int) for word in words):
             raise TypeError("a command is one or more words, each a str, bytes or an int")
-        self._changed |= str(_decoded(words[0])).upper() in ("CONFIG", "ACL")
+        name = " ".join(str(_decoded(word)) for word in words[:2]).upper()
+        self._changed |= name.startswith(_PERMANENT)
         target = parse_url(self.url, None)
         with closing(Connector(target, TIMEOUT).open(target.addresses[0])) as connection:
             try:
@@ -51,8 +55,11 @@ class Server:
             raise TypeError("the time must be seconds or a timedelta")
         if not 0 <= seconds < math.inf:
             raise ValueError("the time must be finite, and not negative")
-        self._changed = True
         self.command("DEBUG", "ADVANCE-CLOCK", math.ceil(seconds * 1000))
+
+    def stop_clock(self) -> None:
+        """Let time pass on the server only by `advance`, so that a test gets exact counts."""
+        self.command("DEBUG", "STOP-CLOCK")
 
     def _take_rejections(self) -> list[str]:
         try:
