@@ -8,10 +8,11 @@ from contextlib import suppress
 # Each closes the connection of the next CL.* command, `closes` times in all, and then is up.
 CLOSES_AT_COMMAND = "closes at the next command"
 CLOSES_AT_REPLY = "closes at the next reply"
+CLOSES_WITH_NOTICE = "closes with the notice"
 
 
 class Network(socketserver.ThreadingTCPServer):
-    """`mode` is up, down, stalled, replies lost, commands lost, or one of the two above."""
+    """`mode` is up, down, stalled, replies lost, commands lost, or one of the three above."""
 
     daemon_threads = True
 
@@ -73,7 +74,9 @@ class _Handler(socketserver.BaseRequestHandler):
                         network.closes -= 1
                         if not network.closes:
                             network.mode = "up"
-                if self.closing == CLOSES_AT_COMMAND:
+                if self.closing == CLOSES_WITH_NOTICE:
+                    self.request.sendall(b">1\r\n+closing\r\n")
+                if self.closing in (CLOSES_AT_COMMAND, CLOSES_WITH_NOTICE):
                     break
                 if not lost:
                     upstream.sendall(data)

@@ -8,6 +8,7 @@ import time
 
 from cellserver import Limiter, Rule, _limiter
 from cellserver._call import wake
+from cellserver._login import LoginRecord
 from cellserver._renewals import Renewals
 
 
@@ -18,6 +19,7 @@ class Simulation:
     """
 
     clustered = False
+    logins = LoginRecord()
     PACED = "10/1s burst 1"
 
     def __init__(self, monkeypatch, now_ms, round_trip_ms=0, places=0):

@@ -13,6 +13,7 @@ from servers import LONG, eventually, free_port
 from cellserver import Limit, Limiter, Policy, _breaker, _node, _report
 
 DAILY = Limit("daily", "50/100d")
+HOURLY = Limit("hourly", "50/1h log")  # too short for an outage's usage to be charged
 
 
 @pytest.fixture(params=["sync", "async"])
@@ -115,13 +116,13 @@ def test_a_silent_store_gets_the_timeout_and_then_the_breaker(processes, monkeyp
             patch.setattr(_breaker, "_PROBE_INTERVAL", 0)
             eventually(lambda: not check(limiter, "b", DAILY).error)
         server.pause()
-        assert 0.2 <= fastest(lambda: check(limiter, "a", DAILY)) < 1
-        assert fastest(lambda: check(limiter, "a", DAILY)) < 0.2
+        assert 0.2 <= fastest(lambda: check(limiter, "a", HOURLY)) < 1
+        assert fastest(lambda: check(limiter, "a", HOURLY)) < 0.2
         server.resume()
     with Limiter(
         server.url, timeout=LONG
     ) as limiter:  # calls that gave up in the queue are not sent
-        eventually(lambda: limiter.check("a", DAILY, cost=0).decisive.remaining == 49)
+        eventually(lambda: limiter.check("a", HOURLY, cost=0).decisive.remaining == 49)
 
 
 def test_the_timeout_covers_the_name_lookup(server, monkeypatch, check):

@@ -191,7 +191,13 @@ def test_threads_end_with_the_limiter(server):
         (lambda _: Limiter("redis://localhost", prefix="{a}"), "prefix"),
         (lambda _: Limiter("redis://localhost", local_share=2), "local_share"),
         (lambda _: Limiter("redis://localhost", tls=True), "SSLContext"),
+        (lambda _: Limiter(None), "leave the argument out"),
+        (lambda _: Limiter(url=""), "leave the argument out"),
+        (lambda _: Limiter(" \n"), "leave the argument out"),
         (lambda _: ClientAddress(["*"]), "network"),
+        (lambda _: ClientAddress(["10.0.0.0/8", "0.0.0.0/0"]), "list your proxies' own networks"),
+        (lambda _: ClientAddress("::/0"), "list your proxies' own networks"),
+        (lambda _: ClientAddress("::ffff:0:0/96"), "list your proxies' own networks"),
         (lambda _: Header("Host"), "cannot identify"),
     ],
 )

@@ -3,13 +3,15 @@
 import asyncio
 import select
 import socket
+import ssl
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from network import CLOSES_AT_COMMAND, CLOSES_AT_REPLY, Network
-from servers import LONG, eventually
+from network import CLOSES_AT_COMMAND, CLOSES_AT_REPLY, CLOSES_WITH_NOTICE, Network
+from servers import LONG, certificate, eventually, free_port
 
-from cellserver import Limiter, Policy
-from cellserver._errors import Unanswered
+from cellserver import Limiter, Policy, _node
+from cellserver._errors import NotRun, Unanswered
 
 
 @pytest.fixture
@@ -114,3 +116,75 @@ def test_a_charge_that_the_socket_did_not_take_is_sent(connected, server):
     connection.send = lambda data: connection.socket.shutdown(socket.SHUT_WR) or send(data)
     assert connected.charge("a", "tokens", 5).error is None
     assert server.used("a", "tokens") == 5
+
+
+def test_after_the_closing_notice_a_charge_is_sent_again(connected, network, server, dropped):
+    network.set(CLOSES_WITH_NOTICE, closes=2)
+    assert connected.charge("a", "tokens", 5).error is None
+    assert (server.used("a", "tokens"), dropped) == (5, [])
+
+
+def test_the_closing_notice_leaves_a_check_its_repetition(connected, network, monkeypatch):
+    def crash_next(cause):
+        take_back(cause)
+        network.set(CLOSES_AT_COMMAND)
+
+    take_back = node_of(connected)._take_back
+    monkeypatch.setattr(node_of(connected), "_take_back", crash_next)
+    network.set(CLOSES_WITH_NOTICE)
+    assert connected.check("a", "tokens").error is None
+    assert network.received.count(b"CL.CHECK") == 3
+
+
+def test_a_server_that_closes_every_connection_is_an_outage(connected, network, server, dropped):
+    network.set(CLOSES_WITH_NOTICE, closes=_node._MAX_NOTICES)
+    assert isinstance(connected.charge("a", "tokens", 5).error, NotRun)
+    eventually(lambda: server.used("a", "tokens") == 5)
+    assert not dropped
+
+
+@pytest.mark.parametrize("scheme", ["redis", "rediss"])
+def test_a_failed_write_loses_neither_the_notice_nor_a_charge(processes, tmp_path, dropped, scheme):
+    def close_and_send(data):
+        server.call("CLIENT", "KILL", "TYPE", "normal")
+        select.select([connection.socket], [], [], LONG)
+        socket.socket.shutdown(connection.socket, socket.SHUT_WR)
+        try:
+            send(data)
+        finally:
+            connection.unsent = b""  # as if the write had failed only at its end
+
+    (cert, key), tls_port = certificate(tmp_path), free_port()
+    server = processes.server(
+        *("--tls-port", tls_port, "--tls-cert-file", cert, "--tls-key-file", key),
+        *("--tls-auth-clients", "no"),
+    )
+    tls = ssl.create_default_context(cafile=cert) if scheme == "rediss" else None
+    url = f"{scheme}://localhost:{tls_port if tls else server.port}"
+    with Limiter(url, timeout=LONG, tls=tls, on_charge_dropped=lambda *r: dropped.append(r)) as far:
+        far.check("other", "tokens")
+        connection = node_of(far)._connection
+        send, connection.send = connection.send, close_and_send
+        assert far.charge("a", "tokens", 5).error is None
+    assert (server.used("a", "tokens"), dropped) == (5, [])
+
+
+def test_connections_that_the_server_closes_under_load_lose_no_charge(limiter, server):
+    def charge(_):
+        sent = 0
+        while kills < 20:
+            limiter.charge("a", "tokens", 1)
+            sent += 1
+        return sent
+
+    kills = 0
+    with ThreadPoolExecutor(4) as pool:
+        sums = pool.map(charge, range(4))
+        try:
+            while kills < 20:
+                kills += eventually(lambda: server.call("CLIENT", "KILL", "TYPE", "normal"))
+        finally:
+            kills = 20
+        sent = sum(sums)
+    eventually(lambda: not limiter._engine().outbox.busy)
+    assert server.used("a", "tokens") == sent

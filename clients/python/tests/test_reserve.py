@@ -71,6 +71,26 @@ def test_a_bare_cost_leaves_the_count_of_calls_alone(either):
     assert (used(either), used(either, tokens)) == (1, 750)
 
 
+@pytest.mark.parametrize("estimate", [None, 1, 200])
+def test_a_bare_cost_that_two_names_could_take_is_an_error(either, estimate):
+    other = Limit("other", "1000/year")
+    with either.reserve("a", BUDGET, other, cost=estimate) as reservation:
+        for report in reservation.add, reservation.settle:
+            with pytest.raises(ValueError, match="name the cost"):
+                report(750)
+    assert used(either) == used(either, other) == (estimate or 1)
+
+
+@pytest.mark.parametrize("estimate", [None, 200])
+def test_a_bare_cost_passes_over_a_policy_on_requests_in_flight(limiter, server, estimate):
+    server.call("CL.ASSIGN", "exempt", "EXEMPT")
+    for caller in "a", "exempt":
+        with limiter.reserve(caller, "streams", "tokens", cost=estimate) as reservation:
+            reservation.add(750)
+            assert reservation.cost == 750
+    assert server.used("a", "tokens") == 750
+
+
 def test_a_refusal_raises_and_settles_nothing(either):
     reservation = either.reserve("a", BUDGET, cost=1001)
     with pytest.raises(Refused, match=r"^refused by 'budget'$") as caught, reservation:
@@ -329,7 +349,7 @@ def test_a_plan_from_a_request_is_no_error(server, network, far, dropped, plan):
 
 def test_a_policy_that_the_store_lacks_takes_no_other_cost_with_it(server, far, dropped):
     limits = Policy("nope", fallback="open"), Policy("tokens", fallback="open", key="acme")
-    far.reserve("a", *limits, cost=100).take().settle(750)
+    far.reserve("a", *limits, cost=100).take().settle(dict.fromkeys(["nope", "tokens"], 750))
     far.close()
     assert (server.used("acme", "tokens"), dropped) == (750, [("nope", 750)])
 

@@ -58,11 +58,11 @@ class Run:
         self.caplog = caplog
         self.processes, self.reservations = processes, {}
         self.dropped = collections.Counter()
-        url = None if scenario.get("no_url") else self.start_server(scenario, stack)
+        url = [] if scenario.get("no_url") else [self.start_server(scenario, stack)]
         # Only a fault needs a timeout that a busy machine could reach.
         has_faults = any(step.keys() & FAULTS for step in scenario["steps"])
         self.limiter = Limiter(
-            url,
+            *url,
             timeout=scenario.get("timeout_ms", FILE["timeout_ms"]) / 1000 if has_faults else LONG,
             on_charge_dropped=lambda name, tokens, _: self.dropped.update({name: tokens}),
         )

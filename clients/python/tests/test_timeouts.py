@@ -1,14 +1,16 @@
-"""A call that is willing to wait also waits longer for the store."""
+"""How long calls wait for the store. One that is willing to wait for tokens waits longer."""
 
 import math
 import time
 from concurrent.futures import ThreadPoolExecutor
+from itertools import cycle
+from unittest import mock
 
 import pytest
 from proxy import Proxy
 from servers import LONG, eventually
 
-from cellserver import Limit, Limiter, _engine
+from cellserver import Limit, Limiter, Policy, _breaker, _engine, _node, _outbox, _store
 
 PLENTY = Limit("plenty", "100000/100d")
 
@@ -34,3 +36,39 @@ def test_checks_time_out_while_waits_go_on(server, monkeypatch):
         proxy.open.set()
         statuses = [wait.result().decisive for wait in waits]
     assert [(s.source, s.remaining) for s in statuses] == [("store", 99993), ("store", 99991)]
+
+
+def test_few_calls_wait_for_a_store_that_hangs(monkeypatch):
+    """The node's loop runs in this thread. Each of its sleeps takes 1 ms, and brings one call."""
+    kinds = cycle([PLENTY, Policy("api", fallback="1/1s"), Limit("login", "5/15m", fail="closed")])
+    now_ms, waited_ms, pending = 0, [], {}
+
+    def sleep(*_):
+        nonlocal now_ms
+        for call in [call for call in pending if call.done]:
+            waited_ms.append(now_ms - pending.pop(call)[0])
+        if now_ms < 60_000:
+            steps = limiter._check("a", [next(kinds)], None)
+            pending[next(steps)] = now_ms, steps
+        elif not pending:
+            node.close(abort=True)
+        now_ms += 1
+        return True
+
+    # The first connection never answers, and no later handshake ends.
+    connections = [mock.Mock(receive=list, unsent=b"")]
+    dialer = mock.Mock(busy=True, take=lambda: connections.pop() if connections else None)
+    monkeypatch.setattr(_node, "Dialer", lambda *_: dialer)
+    monkeypatch.setattr(_node, "Poller", lambda _: mock.Mock(sleep=sleep))
+    monkeypatch.setattr(_store.Store, "_start", lambda *_: None)
+    monkeypatch.setattr(_outbox, "_CLOSE_TIMEOUT", 0)
+    for module in _node, _breaker:
+        monkeypatch.setattr(module, "uptime", lambda: now_ms / 1000)
+    with Limiter("unix:///simulated") as limiter:
+        next(limiter._check("a", [PLENTY], None))
+        [node] = limiter._engine().store._nodes.values()
+        node._run()
+    slow = [ms for ms in waited_ms if ms >= 100]
+    assert len(waited_ms) == 60_000
+    assert 100 <= len(slow) <= 600
+    assert max(slow) <= 105

@@ -10,7 +10,8 @@ import pytest
 from proxy import Proxy
 from servers import LONG, eventually
 
-from cellserver import Limit, Limiter, Policy, Refused, _alarm, _place_line, _place_lines
+from cellserver import Limit, Limiter, Policy, Refused, _alarm, _node, _place_line, _place_lines
+from cellserver._resp import encode
 
 ONE = Policy("streams", fallback="1 concurrent")
 
@@ -167,3 +168,40 @@ def test_a_turn_outlives_its_event_loop_and_closing_ends_the_wait_for_it(limiter
             eventually(lambda: bucket._queue._queued)
         assert "was closed" in str(second.exception(LONG))
         assert proxy.received.count(b"CL.PSCHEDULE") == 1
+
+
+def wait_briefly(limiter, *limits):
+    return limiter.wait("a", *limits, timeout=1)
+
+
+def wait_briefly_async(limiter, *limits):
+    return asyncio.run(limiter.wait_async("a", *limits, timeout=1))
+
+
+def reserve_briefly(limiter, *limits):
+    with limiter.reserve("a", *limits, wait=1) as reservation:
+        return reservation.decision
+
+
+WAITS = pytest.mark.parametrize("wait", [wait_briefly, wait_briefly_async, reserve_briefly])
+OTHERS = pytest.mark.parametrize("others", [[], [Limit("plenty", "1000/1s")]])
+
+
+@WAITS
+@OTHERS
+def test_waiting_starts_no_ban(limiter, wait, others):
+    assert limiter.check("a", "login", cost=5)
+    for _ in range(2):
+        with pytest.raises(Refused) as caught:
+            wait(limiter, "login", *others)
+        assert (caught.value.decision.blocked, caught.value.decision.error) == (False, None)
+    assert [limiter.check("a", "login").blocked for _ in range(2)] == [False, True]
+
+
+@WAITS
+@OTHERS
+def test_a_server_without_noban_decides_a_wait(limiter, server, monkeypatch, wait, others):
+    # A word that this server does not know either gets the error of an older one.
+    monkeypatch.setattr(_node, "encode", lambda words: encode(words).replace(b"NOBAN", b"OTHER"))
+    assert wait(limiter, "login", *others).error is None
+    assert server.used("a", "login") == 1

@@ -19,7 +19,7 @@ from ._resp import Words
 
 
 class Call:
-    """One command, which is sent again only if the peer closes its connection, and only once.
+    """One command. If the peer closes its connection without the notice, it is sent once more.
 
     `outcome` is what its caller is told: a reply or a StoreError. After a timeout the reply may
     still come, so `result` is apart: it is what became of the command, once that is known.
@@ -35,14 +35,15 @@ class Call:
     done = False  # it has an outcome
     ended = False  # it has a result
     left = False  # nobody waits for it any more
-    written = False  # to a connection
+    written = False  # to a connection, unless the closing notice has undone that
     outcome: Any = None
     result: Any = None
 
     # These belong to the transport.
     asking: Call | None = None  # the ASKING that goes before it
-    requeued = False  # the peer has closed a connection under it
+    requeued = False  # the peer has closed a connection under it, without the closing notice
     in_doubt = False  # the store may have run it on that connection
+    notices = 0  # how many connections under it have ended with the closing notice
     redirects = 0
     redirected_at = 0.0
     deadline = 0.0  # on its node's clock

@@ -49,6 +49,11 @@ class Charge:
         return not isinstance(self.triple, RuleTriple)
 
     @property
+    def may_be_long(self) -> bool:
+        """Whether a long limit counts it, or its policy's limits are unknown."""
+        return not self.rules or any(rule.is_long for rule in self.rules)
+
+    @property
     def caller(self) -> bytes:
         return self.triple.caller
 

@@ -48,6 +48,12 @@ def lacks_command(outcome: Any) -> bool:
     return _is_rejected(outcome, "unknown command") or _is_rejected(outcome, "permissions to run")
 
 
+def rejects_arguments(outcome: Any) -> bool:
+    """Report whether the server has the command, and finds fault with its words but no policy."""
+    other_cause = lacks_command(outcome) or rejected_policy(outcome) is not None
+    return _is_rejected(outcome, ": ERR ") and not other_cause
+
+
 def crosses_slots(outcome: Any) -> bool:
     return _is_rejected(outcome, ": CROSSSLOT")
 
@@ -70,6 +76,14 @@ def policy_id(name: str) -> str:
 
 def rejects(outcome: Any, triple: Triple) -> bool:
     return isinstance(triple, PolicyTriple) and rejected_policy(outcome) == policy_id(triple.name)
+
+
+def rejects_for_good(outcome: Any, triple: Triple) -> bool:
+    """Report whether the server would reject a charge for a triple, as it has its check."""
+    if rejected_policy(outcome) is not None:
+        return rejects(outcome, triple)
+    concerns_key = _is_rejected(outcome, ": NOPERM") or _is_rejected(outcome, ": WRONGTYPE")
+    return concerns_key or lacks_command(outcome)
 
 
 def _is_rejected(outcome: Any, text: str) -> bool:

@@ -11,8 +11,9 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 from ._errors import Address, StoreError, store_error
+from ._login import is_refusal, wants_login
 from ._process import park_if_forked, uptime
-from ._resp import ReplyError, Words, decode, encode
+from ._resp import CLOSING, ReplyError, Words, decode, encode
 from ._url import Target
 
 CONNECT_TIMEOUT = 1.0  # seconds that connecting may take, however short the Limiter's timeout
@@ -24,7 +25,8 @@ _FIRST_TIMEOUT = 0.25  # seconds that one of several servers may take before the
 _HANDSHAKES = 3  # that a server may close before that is an outage
 _READ_BYTES = 1 << 16
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
-_NO_PASSWORD = "without any password configured"  # in the reply to AUTH
+_CLIENT_NAME = "cellserver-limiter"  # a connection with this name gets the closing notice
+_CLOSED = "the server closed the connection"
 
 
 class Connection:
@@ -39,6 +41,7 @@ class Connection:
         self.socket = opened
         self.hello: dict[bytes, Any] = {}  # what the server said of itself, unless it is a Sentinel
         self.unsent = b""
+        self.closing = False  # the closing notice has come, after the replies that were returned
         self._unread = b""
         self._timeout = timeout  # for the handshake and for each `ask`
         self._pid = pid
@@ -55,10 +58,16 @@ class Connection:
         self.send(encode(words))
         replies: list[Any] = []
         while not replies:
+            self.check_open()
             replies = self._retry(self._read, deadline)
         if isinstance(replies[0], ReplyError):
             raise replies[0]
         return replies[0]
+
+    def check_open(self) -> None:
+        """Raise after the closing notice, without waiting for the end of the connection."""
+        if self.closing:
+            raise ConnectionError(_CLOSED)
 
     def _retry[Result](self, operation: Callable[[], Result], deadline: float) -> Result:
         """Repeat an operation on the socket until it no longer has to wait."""
@@ -97,8 +106,11 @@ class Connection:
         # This is more than a record of TLS, so nothing stays behind where a selector cannot see it.
         data = self.socket.recv(_READ_BYTES)
         if not data:
-            raise ConnectionError("the server closed the connection")
+            raise ConnectionError(_CLOSED)
         replies, self._unread = decode(self._unread + data)
+        if replies and replies[-1] == CLOSING:
+            self.closing = True
+            replies.pop()
         return replies
 
     def close(self) -> None:
@@ -136,13 +148,41 @@ class Connector:
         connection = self._dial(address, timeout or self._timeout)
         with _closed_on_error(connection):
             for words in self._target.sentinel_login if sentinel else self._target.login:
-                _log_in(connection, words)
+                self._log_in(connection, address, words)
             if not sentinel:
-                # A proxy accepts connections while its server is down, and what is written to it
-                # is in doubt. HELLO shows that the server is there, and needs no permission.
-                hello = connection.ask("HELLO", "2")
-                connection.hello = dict(zip(hello[::2], hello[1::2], strict=True))
+                self._greet(connection, address)
+            connection.check_open()
         return connection
+
+    def _log_in(self, connection: Connection, address: Address, words: Words) -> None:
+        """Send AUTH or SELECT."""
+        try:
+            connection.ask(*words)
+        except ReplyError as error:
+            if wants_login(error) or is_refusal(error):
+                self._target.logins.rejected(address, error)
+            raise
+
+    def _greet(self, connection: Connection, address: Address) -> None:
+        """Name the connection and learn the server's role, as far as the server supports that.
+
+        A proxy accepts connections while its server is down, and what is written to it is in doubt.
+        HELLO shows that the server is there, and needs no permission.
+        """
+        for words in ("HELLO", "2", "SETNAME", _CLIENT_NAME), ("HELLO", "2"):
+            try:
+                hello = connection.ask(*words)
+            except ReplyError as error:
+                if wants_login(error):
+                    self._target.logins.rejected(address, error)
+                if not is_refusal(error):
+                    raise
+            else:
+                connection.hello = dict(zip(hello[::2], hello[1::2], strict=True))
+                break
+        # Without AUTH, it takes the reply to a command to show that none is needed.
+        if any(words[0] == "AUTH" for words in self._target.login):
+            self._target.logins.worked = True
 
     def ask_in_turn(
         self, addresses: Sequence[Address], ask: Callable[[Connection, Address], object]
@@ -163,6 +203,8 @@ class Connector:
                     ask(connection, address)
                 return connection, address
             except Exception as cause:
+                if isinstance(cause, ReplyError) and wants_login(cause):  # a Sentinel gets no HELLO
+                    self._target.logins.rejected(address, cause)
                 if isinstance(cause, TimeoutError) and timeout < self._timeout:
                     turns.append((address, min(2 * timeout, self._timeout)))
                 elif isinstance(cause, OSError):
@@ -200,14 +242,6 @@ def _closed_on_error(connection: Connection) -> Iterator[None]:
     except BaseException:
         connection.close()
         raise
-
-
-def _log_in(connection: Connection, words: Words) -> None:
-    try:
-        connection.ask(*words)
-    except ReplyError as error:
-        if _NO_PASSWORD not in str(error):  # clients get a password before the server does
-            raise
 
 
 def _open_socket(address: Address, timeout: float) -> socket.socket:

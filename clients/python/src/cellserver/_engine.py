@@ -8,7 +8,14 @@ from weakref import ReferenceType, WeakSet
 
 from ._call import Call, Steps, run
 from ._charge import Charge
-from ._commands import check_words, lacks_command, leases, needs_reserve, read, rejected_policy
+from ._commands import (
+    lacks_command,
+    leases,
+    needs_reserve,
+    read,
+    rejected_policy,
+    rejects_arguments,
+)
 from ._decision import Decision, Status
 from ._errors import StoreError, concurrent_error, store_error
 from ._lines import Lines
@@ -23,7 +30,7 @@ from ._resp import Words
 from ._settlement import Settlement
 from ._store import Store
 from ._successors import Successors
-from ._triples import RuleTriple, Triple
+from ._triples import PolicyTriple, RuleTriple, Triple
 from ._turns import Turns
 
 DEFAULT_TIMEOUT = 0.1  # seconds
@@ -83,13 +90,23 @@ class Engine:
         timeout = min((deadline - monotonic()) / 2, _MAX_WAITING_TIMEOUT)
         return max(timeout - DEFAULT_TIMEOUT, 0) if self._default_timeout else 0
 
-    def ask(self, triples: Sequence[Triple], grace: float) -> Call:
-        """Start the check that every release has, for one caller's rules or policies."""
-        call = Call(check_words(triples), triples[0].caller)
-        call.grace = grace
-        if self.store:
-            self.store.submit(call)
-        return call
+    def ask(self, words: Words, triples: Sequence[Triple], deadline: float | None) -> Steps[Call]:
+        """Send a command that decides, and return its call once that is done.
+
+        `deadline` is the monotonic time until which a waiting call tries, and None for any other.
+        Such a call expects to be refused, so it must start no ban.
+        """
+        no_ban = deadline is not None and any(isinstance(t, PolicyTriple) for t in triples)
+        while True:
+            call = Call((*words, "NOBAN") if no_ban else words, triples[0].caller)
+            if deadline is not None:
+                call.grace = self.grace(deadline)
+            if self.store:
+                self.store.submit(call)
+                yield call
+            if not (no_ban and rejects_arguments(call.outcome)):
+                return call
+            no_ban = False  # the server does not know the word
 
     def conclude(
         self,
@@ -108,7 +125,10 @@ class Engine:
                 outcome = store_error(None, f"unexpected reply to {command!s}", StoreError)
         if needs_reserve(outcome):  # the server's words name its commands, and not this package's
             outcome = concurrent_error(rejected_policy(outcome) or triples[0].name)
-        decision = self.local.fail(triples, outcome, now, holder, charges)
+        if mistake := self.store and self.store.logins.mistake:
+            self.reporter.wrong_login(mistake)
+            outcome = store_error(None, mistake, type(outcome))  # the kind tells the command's fate
+        decision = self.local.fail(triples, outcome, now, holder, charges, counting=not mistake)
         if self.store:
             self.reporter.failed(outcome, triples, charge=charges is not None)
         else:
@@ -118,6 +138,19 @@ class Engine:
         elif decision.error is not outcome:
             self.reporter.warn("%s", decision.error)
         return decision
+
+    def owe(self, call: Call, triples: Sequence[Triple], sign: int = 1) -> None:
+        """Have the long limits charged for a check that their failure modes have allowed.
+
+        The local counts have it already. A sign of -1 undoes an earlier call with these arguments.
+        """
+        if not self.outbox:
+            return
+        policies, now = self.local.policies, time.time()
+        accepted = [t for t in triples if not self.rejections.of(t, False)]
+        costs = [t for t in accepted if t.cost and policies.counts_tokens(t)]
+        charges = [Charge.of(t, sign * t.cost, policies, now) for t in costs]
+        self.outbox.keep_unless_counted(call, [each for each in charges if each.may_be_long])
 
     def charge(self, triple: Triple, tokens: int, age: float, id_: bytes | None) -> Steps[Decision]:
         """Make a charge, which goes on if the caller leaves."""

@@ -30,6 +30,8 @@ from ._waiting import wait
 
 _MAX_UNPICKLED = 16  # Limiters that a pool's worker keeps between its tasks
 
+_NO_URL: Any = sentinel("_NO_URL")  # None would also be what an unset variable gives
+
 
 class Limiter:
     """Decides on calls. Make one for the program: threads, event loops and forks can share it.
@@ -39,7 +41,8 @@ class Limiter:
     Args:
         url: `redis://user:password@host:6379/0`, `rediss://...` or `unix:///path`. Further nodes of
             a cluster or Sentinels go in `addr` parameters, and Sentinel needs `master_set`.
-            Without a URL it counts in this process, and decides a policy by its fallback.
+            Leave it out to count in this process, and decide a policy by its fallback. None and
+            an empty text raise ValueError.
         timeout: the seconds that the store may take. Connecting may take a second besides.
             By default it is 0.1, and up to 0.5 for each try of a call that waits.
         tls: certificates and settings. It turns TLS on, whatever the scheme.
@@ -53,7 +56,7 @@ class Limiter:
 
     def __init__(
         self,
-        url: str | None = None,
+        url: str = _NO_URL,
         *,
         timeout: float | None = None,
         tls: ssl.SSLContext | None = None,
@@ -75,7 +78,7 @@ class Limiter:
             raise ValueError("max_local_keys must be at least 1")
         self._hooks = Hooks(on_decision, on_charge_dropped)
         self._new_reporter: Callable[[Hooks], Reporter] = Reporter
-        self._target = None if url is None else parse_url(url, tls)
+        self._target = None if url is _NO_URL else parse_url(url, tls)
         self._timeout = timeout
         self._prefix = prefix.encode()
         self._local_share = local_share if self._target else 1.0

@@ -96,11 +96,14 @@ class Local:
         now: float,
         holder: str = "",
         charges: Sequence[tuple[int, float]] | None = None,
+        *,
+        counting: bool = True,
     ) -> Decision:
         """Decide without the store. Without an error there is none, and all limits count here.
 
         `holder` names a reservation, which may take places. With `charges`, each triple takes so
-        many tokens in place of its cost, for a call that was made so many seconds ago.
+        many tokens in place of its cost, for a call that was made so many seconds ago. Unless it is
+        `counting`, the failure mode `local` acts as `closed`.
         """
         has_url = error is not None
         if charges is None and (refusal := self._blocked(triples, error, now)) is not None:
@@ -122,6 +125,8 @@ class Local:
                 error = StoreError(
                     f"a Limiter without a URL has no policies: give {triple.name!r} a fallback"
                 )
+        if not counting:
+            wanted = [each._replace(status=_closed_if_local(each.status)) for each in wanted]
         with self._lock:
             decision = self.decide(wanted, now, error, charges is not None)
             if holder and decision.allowed and charges is None:
@@ -221,6 +226,10 @@ def blocked(triple: Triple, wait: float | None, error: StoreError | None) -> Dec
 
 def _counts_tokens(rule: Rule) -> bool:
     return rule.count > 0 and rule.algorithm != "concurrent"
+
+
+def _closed_if_local(status: Status) -> Status:
+    return replace(status, fail="closed") if status.fail == "local" else status
 
 
 def _uncounted(status: Status) -> Status:

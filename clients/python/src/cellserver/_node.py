@@ -8,9 +8,10 @@ a clock that runs only while the thread waits for the store, and that takes a lo
 one. For the same reason a burst is written a part at a time, and a call's timeout starts when it
 is written.
 
-A server that hands over to another master closes its connections, and has not run what it has not
-answered. So a connection that the peer closes is no outage: its calls get one more, on which the
-store decides. After a crash, such a call may count twice.
+A server that hands over to another master closes its connections. So a connection that the peer
+closes is no outage: its calls get another, on which the store decides. After the closing notice,
+they count as never written. Without it, as after a crash, the store may have run them: only a
+repeatable call is then sent again, once, and it may count twice.
 """
 
 import threading
@@ -23,6 +24,7 @@ from ._call import Call, wake
 from ._connect import CONNECT_TIMEOUT, PEER_CLOSED, Connection
 from ._dialer import Dialer
 from ._errors import Address, NoRoom, NotRun, Rejected, StoreError, Unanswered, store_error
+from ._login import LoginRecord
 from ._poller import Poller
 from ._process import start_thread, uptime
 from ._report import log
@@ -30,6 +32,7 @@ from ._resp import ReplyError, encode
 
 _MAX_IN_FLIGHT = 2000  # calls; a server answers them in a few milliseconds
 _DEAD_AFTER = 5.0  # seconds of silence, past the timeout, after which a connection is replaced
+_MAX_NOTICES = 5  # under one call; more mean that the server closes every connection
 
 # Any number of calls may wait for a master that answers. The queue of one that has answered
 # nothing for so many seconds is bounded, since a long timeout would let it fill the memory.
@@ -43,11 +46,12 @@ _REDIRECTIONS = ("MOVED", "ASK", "TRYAGAIN")
 _DEMOTIONS = ("READONLY", "CLUSTERDOWN")  # on a new connection, the name may lead to a new master
 _REJECTIONS = ("ERR", "Cell", "WRONGTYPE", "CROSSSLOT", "NOPERM")  # these concern one command
 _NO_ROOM = ("OOM ", "ERR OOM ")
-_SERVER_FULL = "ERR max number of clients"
 
 
 class Router(Protocol):
     """What a node needs of the store that it belongs to."""
+
+    logins: LoginRecord
 
     def connect(self, node: Node) -> Connection: ...
     def redirect(self, node: Node, calls: list[tuple[Call, ReplyError]]) -> None: ...
@@ -126,7 +130,7 @@ class Node:
         self._retired = True
 
     def close(self, *, abort: bool = False) -> None:
-        """End the thread once no caller waits for it, or with `abort` at once."""
+        """End the thread once every call has its result, or with `abort` at once."""
         if abort:
             self._aborted = True
         self._closed = True
@@ -134,7 +138,7 @@ class Node:
 
     def _run(self) -> None:
         self._poller.start()
-        while not self._closed or self._arrived or self._unsent or self._sent:
+        while not self._closed or self._arrived or self._unsent or self._sent or self._overdue:
             try:
                 now = uptime()  # before the read, so that a pause is not taken for silence
                 if self._sleep():
@@ -224,6 +228,8 @@ class Node:
                 self._answered_at = self._clock
                 if self._overdue:
                     self._silent_since = uptime()
+                if not self._router.logins.worked:
+                    self._router.logins.first_reply(self.address, replies[0])
                 for reply in replies:
                     if not (self._overdue or self._sent):
                         raise ConnectionError(f"it sent {reply!s:.100} unasked")
@@ -232,6 +238,8 @@ class Node:
                         redirected.append((call, reply))
                 if not (self._overdue or self._sent or to_end):
                     break
+            if self._connection:
+                self._connection.check_open()
         finally:
             if redirected:
                 self._router.redirect(self, redirected)
@@ -255,7 +263,7 @@ class Node:
             return True
         elif str(reply).startswith(_NO_ROOM):
             call.finish(store_error(self.address, reply, NoRoom))
-        elif code in _REJECTIONS and not str(reply).startswith(_SERVER_FULL):
+        elif code in _REJECTIONS and not reply.too_many_clients:
             call.finish(store_error(self.address, reply, Rejected))
         else:
             call.finish(store_error(self.address, reply))
@@ -307,10 +315,12 @@ class Node:
     def _requeue(self, cause: Exception) -> None:
         """Move the calls of a connection that the peer has closed to the next one, or end them."""
         self._router.suspect()  # so a process without calls also hears of a master that has stopped
-        if not (self._connection and self._sent):
+        if not (self._connection and (self._sent or self._overdue)):
             return
-        with suppress(Exception):  # a write can fail while replies are still unread
+        with suppress(Exception):  # a write can fail while replies and the notice are still unread
             self._read()
+        if self._connection.closing:
+            return self._take_back(cause)
         unwritten_bytes = len(self._connection.unsent)
         askings = {call.asking for call in self._sent}
         failed = False
@@ -328,6 +338,24 @@ class Node:
                 self._unsent.appendleft(call)
         if failed:
             self._failure(cause)
+
+    def _take_back(self, cause: Exception) -> None:
+        """Treat the unanswered calls as never written, since the closing notice has come."""
+        calls = [*self._overdue, *self._sent]
+        self._overdue.clear()
+        self._sent.clear()
+        askings = {call.asking for call in calls}
+        for call in reversed(calls):
+            if call in askings:  # it is written with its call
+                continue
+            call.written = call.in_doubt
+            call.notices += 1
+            if call.done:  # a failure mode has decided for its caller
+                self._finish(call, store_error(self.address, cause))
+            elif call.notices >= _MAX_NOTICES:
+                self._finish(call, self._failure(cause))
+            else:
+                self._unsent.appendleft(call)
 
     def _disconnect(self, cause: object) -> None:
         """Drop the connection. The store may have run the calls that are still on it."""

@@ -4,6 +4,9 @@ A plain charge is written at most once, and a settlement until it has an answer.
 three ways: the store confirms it, it is reported as dropped, or a reset removes it. A thread runs
 while any of them waits.
 
+The cost of a check that a failure mode has allowed becomes such a charge, once it is certain that
+the store has not counted that check.
+
 What a full store has refused waits in a second queue with a bound of its own, so that a flood of
 new callers neither displaces nor delays what the store would take.
 """
@@ -19,8 +22,8 @@ from typing import Any, NamedTuple
 
 from ._call import Call, Steps
 from ._charge import Charge
-from ._commands import crosses_slots, lacks_command, needs_reserve
-from ._errors import NoRoom, NotRun, StoreError, Unanswered
+from ._commands import crosses_slots, lacks_command, needs_reserve, rejects_for_good
+from ._errors import NoRoom, NotRun, Rejected, StoreError, Unanswered
 from ._policies import PolicyMemory
 from ._process import park_if_forked, start_thread, uptime
 from ._report import Reporter
@@ -40,6 +43,7 @@ _FULL = "too many keys have charges that wait for the store"
 _EXPIRED = "its tokens had ceased to count before the store was back"
 _BEHIND_CHARGE = "OOM the refund waits behind a charge for which the store had no memory"
 _UNCONFIRMED = "the store did not confirm the settlement in time"
+_CHECK_IN_DOUBT = "the check was sent and got no valid reply, so the store may have counted it"
 
 Debt = Charge | Settlement
 _Queue = OrderedDict[Words, list[Any]]  # by target: the parts of a key's charges, or one settlement
@@ -64,13 +68,14 @@ class Outbox:
         self._refused: _Queue = OrderedDict()  # until a full store has room
         self._sent: dict[Call, _Sent] = {}  # until its result has been dealt with
         self._unattended: deque[Call] = deque()  # those of them that no caller waits for
+        self._checks: dict[Call, list[Charge]] = {}  # that have timed out, until their late replies
         self._running = False  # its thread
         self._closed = False
 
     @property
     def busy(self) -> bool:
         with self._lock:
-            return bool(self._kept or self._refused or self._sent)
+            return bool(self._kept or self._refused or self._sent or self._checks)
 
     def send(self, debts: Iterable[Debt]) -> Steps[list[tuple[Debt, Any]]]:
         """Return what was sent in the end, with its outcome. All leave before the first step."""
@@ -189,6 +194,42 @@ class Outbox:
             for part in expired or ():
                 self._expire(part)
 
+    def keep_unless_counted(self, check: Call, charges: list[Charge]) -> None:
+        """Keep the costs of a check that the store did not decide in time, unless it has them."""
+        if not charges:
+            return
+        with self._lock:
+            waits = not (check.ended or self._closed)
+            if waits:
+                self._checks.setdefault(check, []).extend(charges)
+        if waits:
+            self._start_thread()
+        else:
+            self._conclude_check(check, charges)
+
+    def _conclude_check(self, check: Call, charges: list[Charge]) -> None:
+        result = check.result
+        match result:
+            case [0, *_]:  # the store has allowed it too
+                return
+            case [int(), *_] | NotRun() | Rejected():
+                in_doubt = check.in_doubt  # from an earlier attempt
+            case _:
+                in_doubt = True
+        charges = [each for each in charges if not rejects_for_good(result, each.triple)]
+        if not in_doubt:
+            return self.keep(charges, refused=isinstance(result, NoRoom))
+        for charge in charges:
+            self._drop(charge, Unanswered(_CHECK_IN_DOUBT))
+
+    def _collect_checks(self) -> None:
+        """Act on the late replies that have come. Once it is closed, no others will."""
+        with self._lock:
+            ended = [check for check in list(self._checks) if check.ended or self._closed]
+            costs = [self._checks.pop(check, []) for check in ended]
+        for check, charges in zip(ended, costs, strict=True):
+            self._conclude_check(check, charges)
+
     def _add(self, debt: Debt, refused: bool) -> list[Charge] | None:
         """Return the expired parts that have made room for it, or None if it cannot be kept."""
         with self._lock:
@@ -210,6 +251,8 @@ class Outbox:
             for sent in list(self._sent.values()):  # they may be sent again
                 if isinstance(sent.debt, Settlement):
                     sent.debt.forget(triple)
+            for charges in list(self._checks.values()):
+                charges[:] = [each for each in charges if not triple.same_count(each.triple)]
             for queue in self._kept, self._refused:
                 for target, (debt, *_) in list(queue.items()):
                     if isinstance(debt, Settlement) and len(debt.lines) > 1:
@@ -219,6 +262,7 @@ class Outbox:
 
     def flush(self) -> Steps[None]:
         """Send what is kept, until a batch gets nowhere. It only sleeps, and holds no debt then."""
+        self._collect_checks()
         self._collect()
         for _ in range(0, len(self._kept), _BATCH):
             if (yield from self._send_batch(self._kept, _BATCH)) is None:
@@ -309,7 +353,8 @@ class Outbox:
             except Exception as error:
                 self._reporter.warn("sending kept charges raised %r", error)
             with self._lock:
-                if self._closed or not (self._kept or self._refused or self._unattended):
+                has_work = self._kept or self._refused or self._unattended or self._checks
+                if self._closed or not has_work:
                     self._running = False
                     return
 
@@ -344,6 +389,7 @@ class Outbox:
                     call.finish(Unanswered(f"{_CLOSED} before the reply"))
                 kept += self._resolve(call) or ()
             self.keep(kept)  # which now drops them
+            self._collect_checks()
             self._reporter.closed()
 
 

@@ -83,6 +83,14 @@ class Reporter:
     def without_url(self) -> None:
         self.warn("this Limiter has no URL, so each process counts by itself", every=math.inf)
 
+    def wrong_login(self, error: StoreError) -> None:
+        self.warn(
+            "the URL's login is wrong and has never worked, so calls are refused unless they fail"
+            " open: %r",
+            str(error),
+            every=math.inf,
+        )
+
     def lacking(self, error: StoreError) -> None:
         self.warn(
             "the store lacks CL.MCHECK, CL.RESERVE or CL.SETTLE, so plain checks and charges take"
@@ -98,10 +106,6 @@ class Reporter:
             str(error),
             every=math.inf,
         )
-
-    def bare_cost(self, names: Sequence[str]) -> None:
-        message = "a cost without a name goes to several limits, %r; name those that it is for"
-        self.warn(message, names, every=math.inf)
 
     def compare(self, triples: Sequence[Triple]) -> None:
         """Warn once of windows with one name and period but two counts, which share a counter."""

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from ._call import Call, Steps, run_without_waiting
-from ._commands import crosses_slots, lacks_command, leases, rejects, triple_words
+from ._commands import check_words, crosses_slots, lacks_command, leases, rejects, triple_words
 from ._decision import Decision
 from ._engine import Engine, switched_off
 from ._errors import NoRoom, NotRun, Rejected, StoreError, concurrent_error
@@ -41,14 +41,17 @@ class _Step:
     state: State = "unsent"
     name: str = field(default_factory=new_ticket_name)  # of its ticket
     asked: float = 0.0  # Unix seconds
+    call: Call | None = None  # that asked for its decision
     decision: Decision | None = None
     ticket: Ticket | None = None
     places: Places | None = None
     rejection: StoreError | None = None  # the store would answer so, and is not asked
 
 
-def check(engine: Engine, triples: Sequence[Triple], grace: float = 0) -> Steps[Decision]:
-    """Take tokens from all of the limits, or from none."""
+def check(
+    engine: Engine, triples: Sequence[Triple], deadline: float | None = None
+) -> Steps[Decision]:
+    """Take tokens from all of the limits, or from none. `deadline` is as in Engine.ask."""
     identity, kind = triples[0].identity, type(triples[0])
     for t in triples:
         if t.zero or t.unlimited or t.identity != identity or type(t) is not kind:
@@ -57,12 +60,13 @@ def check(engine: Engine, triples: Sequence[Triple], grace: float = 0) -> Steps[
         # A policy that the store rejects must not keep it from deciding on the others.
         several, rejections = kind is PolicyTriple and len(triples) > 1, engine.rejections
         if not (several and rejections and any(rejections.of(t, False) for t in triples)):
-            call = engine.ask(triples, grace)
-            if engine.store:
-                yield call
+            call = yield from engine.ask(check_words(triples), triples, deadline)
             if not (several and rejections.note(call.outcome)):
-                return engine.conclude(call.words[0], triples, call.outcome)
-    return (yield from Request(engine, triples, reserving=False, grace=grace).take())
+                decision = engine.conclude(call.words[0], triples, call.outcome)
+                if decision.error and decision.allowed:
+                    engine.owe(call, triples)
+                return decision
+    return (yield from Request(engine, triples, reserving=False, deadline=deadline).take())
 
 
 def _caller_and_kind(triple: Triple) -> Hashable:
@@ -86,12 +90,17 @@ class Request:
     """One call. Its owner takes it once and settles it at most once, and has the lock for that."""
 
     def __init__(
-        self, engine: Engine, triples: Sequence[Triple], *, reserving: bool, grace: float = 0
+        self,
+        engine: Engine,
+        triples: Sequence[Triple],
+        *,
+        reserving: bool,
+        deadline: float | None = None,
     ) -> None:
         self.engine = engine
         self._triples = triples
         self._reserving = reserving
-        self._grace = grace  # of the commands that decide
+        self._deadline = deadline  # as in Engine.ask
         self._steps: list[_Step] = []  # those that were begun
 
     @property
@@ -134,6 +143,7 @@ class Request:
             run_without_waiting(self.cancel())
             raise
         if not self._reserving:
+            self._owe(1)
             decisions += yield from self._charge_unlimited(1)
         return joined(decisions, self._triples)
 
@@ -159,6 +169,12 @@ class Request:
             return []
         rejected, rest = self._set_apart(step.triples, outcome)
         return rejected and [*rejected, _Step(rest, state)]
+
+    def _owe(self, sign: int) -> None:
+        """Charge the steps of a plain check that failure modes have allowed, or undo that."""
+        for step in self._steps:
+            if step.call and step.decision is not None and step.decision.error:
+                self.engine.owe(step.call, step.triples, sign)
 
     def _charge_unlimited(self, sign: int) -> Steps[list[Decision]]:
         decisions = []
@@ -188,12 +204,9 @@ class Request:
             step.ticket = Ticket(words, step.triples[0].caller, lifetime, step.asked + lifetime)
         if engine.lacks(words[0]):
             return _split(step.triples, self._plain_command, "plain")
-        call = Call(words, step.triples[0].caller)
-        call.grace = self._grace
-        if engine.store:
-            engine.store.submit(call)
-            step.state = "unconfirmed" if step.ticket else "unsent"
-            yield call
+        if engine.store and step.ticket:
+            step.state = "unconfirmed"
+        step.call = call = yield from engine.ask(words, step.triples, self._deadline)
         outcome = call.outcome
         if lacks_command(outcome):
             engine.note_lack(words[0], outcome)
@@ -249,9 +262,7 @@ class Request:
             return None
         if not self._reserving:
             step.state = "unsent"  # until it passes: a check that times out may still be charged
-        call = self.engine.ask(triples, self._grace)
-        if self.engine.store:
-            yield call
+        step.call = call = yield from self.engine.ask(check_words(triples), triples, self._deadline)
         if instead := self._without_rejected(step, call.outcome, "plain"):
             return instead
         step.decision = self.engine.conclude(
@@ -272,6 +283,7 @@ class Request:
 
     def undo(self) -> Steps[list[Decision]]:
         """Cancel a plain check that has passed, and so has charged its unlimited rules too."""
+        self._owe(-1)
         decisions = yield from self.cancel()
         yield from self._charge_unlimited(-1)
         return decisions

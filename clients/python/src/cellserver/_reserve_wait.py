@@ -13,7 +13,7 @@ from ._process import monotonic
 from ._triples import Triple, owner
 from ._waiting import InLine, closed_refusal, never_passes
 
-Attempt = Callable[[float], Steps[Decision]]  # tries once, with that Call.grace
+Attempt = Callable[[float], Steps[Decision]]  # tries once, for a wait with that deadline
 
 
 class WaitingReservation(InLine):
@@ -30,7 +30,7 @@ class WaitingReservation(InLine):
         engine, left = self._engine, 0
         try:
             if never_passes(self._triples):
-                return (yield from attempt(engine.grace(self._deadline)))
+                return (yield from attempt(self._deadline))
             decision = yield from self._decide(attempt)
             if decision.allowed:
                 left = self._tokens_left(decision)
@@ -52,7 +52,7 @@ class WaitingReservation(InLine):
                 if engine.closed:
                     return closed_refusal(full)
                 return Decision(False, (full,), full, PLACE_RETRY) if no_place is None else no_place
-            decision = yield from attempt(engine.grace(self._deadline))
+            decision = yield from attempt(self._deadline)
             if not (decision.retry_after and (by := decision.decisive)):
                 return decision
             if _is_place(by) and decision.retry_after <= PLACE_RETRY:  # a longer wait is a ban's

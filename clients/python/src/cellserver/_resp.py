@@ -4,8 +4,12 @@ from typing import Any
 
 Words = tuple[str | bytes | int, ...]
 
-_INTEGER, _ARRAY, _BULK, _STATUS, _ERROR = b":*$+-"
+_INTEGER, _ARRAY, _BULK, _STATUS, _ERROR, _PUSH = b":*$+->"
 _MAX_REPLY_BYTES = 16 << 20  # far above CLUSTER SLOTS, the longest reply that is asked for
+
+# The closing notice, as it is decoded: the server's last words on a connection that it closes on
+# purpose. No command that is still unanswered there has run, or will. No reply is a tuple.
+CLOSING = (b"closing",)
 
 
 class ReplyError(Exception):
@@ -14,6 +18,11 @@ class ReplyError(Exception):
     @property
     def code(self) -> str:
         return str(self).partition(" ")[0]
+
+    @property
+    def too_many_clients(self) -> bool:
+        """Whether it has the code ERR although it concerns no command."""
+        return str(self).startswith("ERR max number of clients")
 
 
 def encode(words: Words) -> bytes:
@@ -51,7 +60,7 @@ def _decode_one(data: bytes, at: int) -> tuple[Any, int]:
         return line, at
     if kind == _ERROR:
         return ReplyError(line.decode(errors="replace")), at
-    if kind not in (_ARRAY, _BULK):
+    if kind not in (_ARRAY, _BULK, _PUSH):
         raise ValueError("the server does not speak the Redis protocol")
     length = int(line)
     if length < 0:
@@ -64,4 +73,4 @@ def _decode_one(data: bytes, at: int) -> tuple[Any, int]:
     for _ in range(length):
         item, at = _decode_one(data, at)
         items.append(item)
-    return items, at
+    return tuple(items) if kind == _PUSH else items, at

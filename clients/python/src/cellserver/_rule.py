@@ -97,6 +97,14 @@ class Rule:
         return self.count * 1000 / self.period_ms
 
     @property
+    def is_long(self) -> bool:
+        """Whether its tokens count for over an hour, so that an outage's usage is charged later."""
+        if self.algorithm != "bucket":
+            return self.algorithm != "concurrent" and self.period_ms > _HOUR_MS
+        refills_slowly = self.burst * self.period_ms > _HOUR_MS * self.count
+        return not self.unlimited and (self.period_ms > _HOUR_MS or refills_slowly)
+
+    @property
     def max_charge(self) -> int:
         """The largest charge that a key can record. The server would reject a larger one."""
         if self.algorithm == "bucket":

@@ -34,6 +34,7 @@ class Store:
 
     def __init__(self, target: Target, timeout: float) -> None:
         self._target, self._timeout = target, timeout
+        self.logins = target.logins
         self._connector = Connector(target, timeout)
         self._sentinels = Sentinels(target, self._connector) if target.master_set else None
         self._lock = threading.RLock()  # the garbage collector may call close at any point

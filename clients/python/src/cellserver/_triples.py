@@ -180,14 +180,12 @@ def owner(status: Status, triples: Sequence[Triple]) -> Triple:
     )
 
 
-def variable(triples: Sequence[Triple], estimate: Cost | None) -> list[int]:
-    """Return the indexes of the triples that are not just counting calls beside the others.
+def estimated(triples: Sequence[Triple], estimate: Cost | None) -> set[int]:
+    """Return the indexes of the triples that were given an estimate of their own.
 
     `estimate` is what make_triples was given as the cost.
     """
-    if indexes := [i for i, t in enumerate(triples) if t.cost != 1]:
-        return indexes
-    if not isinstance(estimate, int):
-        own = (i for i, t in enumerate(triples) if not isinstance(t.limit.cost, DefaultCost))
-        indexes = sorted({*own, *by_name(triples, estimate or {})})
-    return indexes or list(range(len(triples)))
+    if isinstance(estimate, int):
+        return set()
+    own = (i for i, t in enumerate(triples) if not isinstance(t.limit.cost, DefaultCost))
+    return {*own, *by_name(triples, estimate or {})}

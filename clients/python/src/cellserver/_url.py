@@ -2,10 +2,11 @@
 
 import re
 import ssl
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from urllib.parse import parse_qs, unquote, urlsplit
 
 from ._errors import Address
+from ._login import LoginRecord
 from ._resp import Words
 
 _PARAMETERS = ("addr", "db", "master_set", "sentinel_username", "sentinel_password")
@@ -42,14 +43,19 @@ class Target:
     login: list[Words]  # the first commands on a connection
     master_set: str  # if set, the addresses are those of Sentinels
     sentinel_login: list[Words]
+    # It belongs to the URL and not to a connection, so closing and forking keep it.
+    logins: LoginRecord = field(default_factory=LoginRecord)
 
 
 def parse_url(text: str, tls: ssl.SSLContext | None) -> Target:
     """Read a URL. Errors quote nothing of it, since an unescaped password can be in any part."""
-    if not isinstance(text, str):
+    if not isinstance(text, str | None):
         raise TypeError(f"the URL must be a str, not {type(text).__name__}")
-    if not text:
-        raise ValueError("the URL is empty; to count in this process alone, give none")
+    if not text or text.isspace():
+        raise ValueError(
+            "the URL is empty or None, as from an unset variable; to count in this process alone,"
+            " leave the argument out: Limiter()"
+        )
     try:
         url = urlsplit(text)
     except ValueError:

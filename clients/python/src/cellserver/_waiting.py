@@ -28,7 +28,7 @@ def wait(
 ) -> Steps[Decision]:
     """Each event loop has lines of its own, so one that is blocked holds up nobody else."""
     if never_passes(triples):
-        decision = yield from check(engine, triples)
+        decision = yield from check(engine, triples, monotonic() + timeout)
     else:
         decision = yield from _Waiting(engine, triples, timeout, loop).run()
     if not engine.reporter.decided(decision).allowed:
@@ -142,8 +142,9 @@ class _Waiting(InLine):
         """Decide on the limits in which the call has had no turn."""
         rest = [triple for triple in self._triples if triple not in turns]
         rest.sort(key=lambda triple: triple is not self._first)
-        grace = self._engine.grace(self._deadline)
-        decision = (yield from check(self._engine, rest, grace)) if rest else Decision(True)
+        decision = (
+            (yield from check(self._engine, rest, self._deadline)) if rest else Decision(True)
+        )
         if rest == self._triples:
             return decision
         whole = joined([decision, Decision(True, tuple(turns.values()))], self._triples)
