@@ -86,7 +86,7 @@ def test_while_a_charge_is_kept(limiter, server, collect_at_starts):
     with Network(server.port) as network, Limiter(network.url, timeout=LONG) as far:
         leave_to_the_collector(reserve(far))
         network.set("down")
-        assert far.check("a", BUDGET).error
+        assert far.check("a", BUDGET, cost=0).error
         collect_at_starts()
         far.charge("a", "tokens", 3)
         network.set("up")

@@ -76,7 +76,7 @@ def test_refused_charges_have_their_own_bound_and_are_tried_a_few_at_a_time(
             run(outbox.flush())
         assert submit.call_count == 16
         server.kill()
-        eventually(lambda: "refused" in str(limiter.check("known", BUDGET).error))
+        eventually(lambda: "refused" in str(limiter.check("known", BUDGET, cost=0).error))
         assert limiter.charge("known", BUDGET, 5).error
         server = processes.server(port=port)
         eventually(lambda: run(outbox.flush()) or server.call("DBSIZE") == 601)
