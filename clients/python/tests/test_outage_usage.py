@@ -7,8 +7,10 @@ from network import CLOSES_AT_REPLY, CLOSES_WITH_NOTICE, Network
 from servers import LONG, eventually
 
 from cellserver import Limit, Limiter, Policy, _node, _outbox
-from cellserver._call import run
+from cellserver._call import Call, run
+from cellserver._errors import NotRun
 from cellserver._rule import read_policy_rule
+from cellserver._triples import make_triples
 
 TOKENS = Policy("tokens", fallback="1M/month")
 BUDGET = Limit("budget", "1000/36500d window")
@@ -165,3 +167,15 @@ def test_closing_reports_a_check_without_a_reply(far, network, dropped, monkeypa
     assert time_out(far, network, TOKENS, cost=7)
     far.close()
     assert dropped == [("tokens", 7)]
+
+
+@pytest.mark.parametrize(
+    ("result", "lost"), [([0], []), ([1], [("tokens", 7)]), (NotRun(), [("tokens", 7)])]
+)
+def test_a_repeated_check_may_have_counted_at_its_first_attempt(far, server, dropped, result, lost):
+    repeated = Call(())
+    repeated.in_doubt = True
+    repeated.finish(result)
+    far._engine().owe(repeated, make_triples(b"", "a", [TOKENS], 7))
+    far.close()
+    assert (server.used("a", "tokens"), dropped) == (0, lost)
