@@ -34,6 +34,10 @@ def resp(value):
     return b"$%d\r\n%b\r\n" % (len(value), value.encode())
 
 
+def breaks_connections(step):
+    return step["store"] == "down" or "login_error" in step
+
+
 class Handler(socketserver.BaseRequestHandler):
     def handle(self):
         store, rest = self.server, b""
@@ -64,6 +68,8 @@ class ScriptedStore(socketserver.ThreadingUnixStreamServer):
 
     def answer(self, words):
         if words[0] == "HELLO":
+            if "login_error" in self.step:
+                return f"-{self.step['login_error']}\r\n".encode()
             return resp(["mode", "standalone"])
         command = " ".join(words).upper().partition(" AGO ")[0]
         if "error" in self.step and re.search(self.step.get("error_for", ""), command):
@@ -91,11 +97,10 @@ class ScriptedStore(socketserver.ThreadingUnixStreamServer):
 
     def set(self, step):
         self.path.unlink(missing_ok=True)
-        if step["store"] == "down":
-            while self.connections:
-                with suppress(OSError):
-                    self.connections.pop().shutdown(socket.SHUT_RDWR)
-        else:
+        while breaks_connections(step) and self.connections:
+            with suppress(OSError):
+                self.connections.pop().shutdown(socket.SHUT_RDWR)
+        if step["store"] != "down":
             self.path.symlink_to(self.server_address)
         self.step = step
         (self.running.clear if step["store"] == "stopped" else self.running.set)()
@@ -156,7 +161,7 @@ class Run:
 
     def set_store(self, step):
         self.store.set(step)
-        if step["store"] == "down":
+        if breaks_connections(step):
             eventually(lambda: not any(node._connection for node in self.nodes()))
             self.await_replies()
         elif step["store"] == "up":
@@ -166,7 +171,8 @@ class Run:
                 run(self.engine.outbox.flush())
 
     def await_replies(self):
-        eventually(lambda: all(call.ended for call in list(self.engine.outbox._sent)))
+        outbox = self.engine.outbox
+        eventually(lambda: all(call.ended for call in [*outbox._sent, *outbox._checks]))
 
     def compare_sent(self, step):
         if "booked" in step:
@@ -203,6 +209,7 @@ def compare(step, decisions):
         "remaining": last.decisive and last.decisive.remaining,
         "retry_after_ms": -1 if last.retry_after is None else round(last.retry_after * 1000),
     }
+    assert step.get("error_text", "") in str(last.error)
     shared = got.keys() & step.keys()
     assert {name: got[name] for name in shared} == {name: step[name] for name in shared}
 
@@ -218,6 +225,8 @@ def test_scenario(scenario, monkeypatch):
     with tempfile.TemporaryDirectory() as folder, ScriptedStore(folder) as store:
         run = Run(store, scenario.get("local_share", 1))
         monkeypatch.setattr(time, "time", lambda: run.now)
+        if "login_error" in scenario:
+            store.set({"store": "up", "login_error": scenario["login_error"]})
         try:
             for number, step in enumerate(scenario["steps"], 1):
                 print(number, step)

@@ -158,13 +158,18 @@ def test_time_passes_for_one_test(context):
 
 @pytest.mark.parametrize("stop", [Server.stop_clock, lambda s: s.command("debug", b"stop-clock")])
 def test_a_stopped_clock_gives_exact_counts_for_one_test(context, stop):
-    fast = Limit("fast", "1000/1s burst 5")
     with context as server:
         stop(server)
-        assert sum(server.limiter.check("a", fast).allowed for _ in range(100)) == 5
+        for step in CASES["stopped"]:
+            if step["advance_ms"]:
+                server.advance(step["advance_ms"] / 1000)
+            got = [server.limiter.check("a", step["policy"]).allowed for _ in range(step["calls"])]
+            assert got.count(True) == step["allowed"], step
     with context as server:
-        assert server.limiter.check("a", fast, cost=5)
-        eventually(lambda: server.limiter.check("a", fast))
+        stop(server)  # without `advance`, which would replace the server too
+    with context as server:
+        assert server.limiter.check("a", "fast", cost=20)
+        eventually(lambda: server.limiter.check("a", "fast"))
 
 
 def test_any_rejected_call_fails_a_test_unless_the_test_was_told(context):
