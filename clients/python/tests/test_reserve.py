@@ -82,13 +82,17 @@ def test_a_bare_cost_that_two_names_could_take_is_an_error(either, estimate):
 
 
 @pytest.mark.parametrize("estimate", [None, 200])
-def test_a_bare_cost_passes_over_a_policy_on_requests_in_flight(limiter, server, estimate):
-    server.call("CL.ASSIGN", "exempt", "EXEMPT")
-    for caller in "a", "exempt":
-        with limiter.reserve(caller, "streams", "tokens", cost=estimate) as reservation:
-            reservation.add(750)
-            assert reservation.cost == 750
+def test_only_its_fallback_shows_that_a_policy_takes_no_cost(limiter, server, estimate):
+    streams = Policy("streams", fallback="5 concurrent")
+    with limiter.reserve("a", streams, "tokens", cost=estimate) as reservation:
+        reservation.add(750)
+        assert reservation.cost == 750
     assert server.used("a", "tokens") == 750
+    with (
+        limiter.reserve("a", "streams", "tokens", cost=estimate) as reservation,
+        pytest.raises(ValueError, match="name the cost"),
+    ):
+        reservation.add(750)
 
 
 def test_a_refusal_raises_and_settles_nothing(either):

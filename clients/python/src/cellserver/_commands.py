@@ -49,9 +49,12 @@ def lacks_command(outcome: Any) -> bool:
 
 
 def rejects_arguments(outcome: Any) -> bool:
-    """Report whether the server has the command, and finds fault with its words but no policy."""
+    """Report whether the server has the command, and finds fault with its words but no policy.
+
+    That includes CROSSSLOT and NOPERM, since a server may take a word that it lacks for a key.
+    """
     other_cause = lacks_command(outcome) or rejected_policy(outcome) is not None
-    return _is_rejected(outcome, ": ERR ") and not other_cause
+    return isinstance(outcome, Rejected) and not other_cause
 
 
 def crosses_slots(outcome: Any) -> bool:

@@ -79,14 +79,9 @@ class PolicyMemory:
         """Report whether a cost means anything to it, as far as this process knows."""
         if not isinstance(triple, PolicyTriple):
             return triple.stored
-        return not self.exempts(triple) and not self.has_places(triple)
-
-    def exempts(self, triple: Triple) -> bool:
-        """Report whether it is a policy from which its caller is known to be exempt."""
-        if not isinstance(triple, PolicyTriple):
-            return False
         terms = self.recall(triple)
-        return terms.assigned and not terms.rules
+        exempt = terms.assigned and not terms.rules
+        return not exempt and not self.has_places(triple)
 
     def reset(self, key: bytes, policy: Policy) -> list[tuple[str, str]]:
         """End the identity's ban. Return the name and key suffix of each count that it may have."""

@@ -14,7 +14,7 @@ from ._engine import Engine
 from ._errors import StoreError
 from ._request import Request
 from ._reserve_wait import WaitingReservation
-from ._triples import Cost, PolicyTriple, Triple, by_name, estimated
+from ._triples import Cost, Triple, by_name, variable
 
 
 class Reservation:
@@ -29,8 +29,8 @@ class Reservation:
 
     A cost is a number, or numbers by name, as in `{"tokens": 750}`. A bare number goes to the
     limits whose estimate is not 1, or else to those that were given one, or else to all. It raises
-    ValueError if those have several names. A policy on requests in flight is not among them, once
-    the store or its fallback has shown it to be one.
+    ValueError if those have several names. A policy with a fallback such as `5 concurrent` is
+    not among them.
     """
 
     def __init__(
@@ -43,7 +43,7 @@ class Reservation:
         self._engine = engine
         self._triples = triples
         self._wait = wait  # seconds
-        self._estimate = estimate
+        self._variable = variable(triples, estimate)
         self._lock = threading.RLock()
         self._reported: dict[int, int] = {}  # by the index of the triple
         self._decision: Decision | None = None
@@ -67,7 +67,7 @@ class Reservation:
     @property
     def cost(self) -> int:
         """What has been reported so far, for the limits that a bare number goes to."""
-        return max(self._reported.get(i, 0) for i in self._variable())
+        return max(self._reported.get(i, 0) for i in self._variable)
 
     @cost.setter
     def cost(self, cost: Cost) -> None:
@@ -138,32 +138,11 @@ class Reservation:
         if isinstance(cost, Mapping):
             return by_name(self._triples, cost)
         validate_cost(cost)
-        indexes = self._variable()
-        chosen = [self._triples[i] for i in indexes]
+        chosen = [self._triples[i] for i in self._variable]
         if len({triple.name for triple in chosen}) > 1:
             named = {max(chosen, key=lambda triple: triple.cost).name: cost}
             raise ValueError(f"several limits could take it, so name the cost, as in {named}")
-        return dict.fromkeys(indexes, cost)
-
-    def _variable(self) -> list[int]:
-        """Return the indexes of the triples that could take a bare number. There is always one."""
-        triples = self._triples
-        if len(triples) == 1:
-            return [0]
-        policies = (self._request.engine if self._request else self._engine()).local.policies
-        with_tokens = [
-            i
-            for i, triple in enumerate(triples)
-            if not (isinstance(triple, PolicyTriple) and policies.has_places(triple))
-        ]
-        # An estimate of 1 counts the call itself, unless nothing else is there to take a cost.
-        indexes = [i for i in with_tokens if triples[i].cost != 1]
-        if not indexes:
-            given = estimated(triples, self._estimate)
-            indexes = [i for i in with_tokens if i in given] or with_tokens
-        # The store does not tell whether an exempt caller's policy is on requests in flight. A
-        # program that works for all other callers must not raise for that one.
-        return [i for i in indexes if not policies.exempts(triples[i])] or indexes[:1] or [0]
+        return dict.fromkeys(self._variable, cost)
 
     def _costs(self) -> dict[Triple, int]:
         return {t: self._reported.get(i, t.cost) for i, t in enumerate(self._triples)}

@@ -17,7 +17,7 @@ from ._decision import (
     validate_limits,
 )
 from ._resp import Words
-from ._rule import read_rule
+from ._rule import is_concurrent, read_rule
 
 Cost = int | Mapping[str, int]  # a bare number, or numbers by the name of a limit or policy
 
@@ -180,12 +180,21 @@ def owner(status: Status, triples: Sequence[Triple]) -> Triple:
     )
 
 
-def estimated(triples: Sequence[Triple], estimate: Cost | None) -> set[int]:
-    """Return the indexes of the triples that were given an estimate of their own.
+def variable(triples: Sequence[Triple], estimate: Cost | None) -> list[int]:
+    """Return the indexes of the triples that are not just counting calls beside the others.
 
-    `estimate` is what make_triples was given as the cost.
+    `estimate` is what make_triples was given as the cost. The result depends only on the call, so
+    that a program does not begin to raise in an outage, or for an exempt caller.
     """
-    if isinstance(estimate, int):
-        return set()
-    own = (i for i, t in enumerate(triples) if not isinstance(t.limit.cost, DefaultCost))
-    return {*own, *by_name(triples, estimate or {})}
+    with_tokens = [i for i, t in enumerate(triples) if not _falls_back_on_places(t)] or [0]
+    if indexes := [i for i in with_tokens if triples[i].cost != 1]:
+        return indexes
+    if not isinstance(estimate, int):
+        own = (i for i, t in enumerate(triples) if not isinstance(t.limit.cost, DefaultCost))
+        given = {*own, *by_name(triples, estimate or {})}
+        indexes = [i for i in with_tokens if i in given]
+    return indexes or with_tokens
+
+
+def _falls_back_on_places(triple: Triple) -> bool:
+    return isinstance(triple, PolicyTriple) and is_concurrent(triple.limit.fallback)
