@@ -266,7 +266,8 @@ def test_a_reset_forgets_only_its_callers_part_of_a_settlement(server, network, 
 
 
 def test_kept_settlements_are_bounded(server, network, far, dropped):
-    reservations = [far.reserve("a", "tokens", "streams", cost=100).take() for _ in range(4)]
+    streams = Policy("streams", fallback="5 concurrent")
+    reservations = [far.reserve("a", "tokens", streams, cost=100).take() for _ in range(4)]
     go_down(network, far)
     for reservation in reservations:
         reservation.settle(30)
@@ -341,7 +342,7 @@ def test_a_plan_from_a_request_is_no_error(server, network, far, dropped, plan):
     tokens = Policy(f"tokens:{plan}", fallback="open")
     with far.reserve("a", tokens, f"streams:{plan}", cost=2000) as reservation:
         assert reservation.decision.decisive.source == "store"
-        reservation.add(750)
+        reservation.add({"tokens": 750})
     assert far.charge("a", tokens, 5, id="e1").decisive.rule.count == 10**6
     assert len(network.received) < 10_000
     go_down(network, far)

@@ -166,7 +166,7 @@ def used(limiter, limit=BUDGET):
 )
 def test_asgi_settles(limiter, server, make, limit, ending, chunks):
     work = Work(ending)
-    app = make(work, limiter, [limit, "streams"], cost=ESTIMATE)
+    app = make(work, limiter, [limit, Policy("streams", fallback="5 concurrent")], cost=ESTIMATE)
 
     async def on_send(_):
         await work.stall("hangs up before the first chunk")

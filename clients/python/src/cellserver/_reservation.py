@@ -139,9 +139,9 @@ class Reservation:
             return by_name(self._triples, cost)
         validate_cost(cost)
         chosen = [self._triples[i] for i in self._variable]
-        if len({triple.name for triple in chosen}) > 1:
+        if len(names := sorted({triple.name for triple in chosen})) > 1:
             named = {max(chosen, key=lambda triple: triple.cost).name: cost}
-            raise ValueError(f"several limits could take it, so name the cost, as in {named}")
+            raise ValueError(f"each of {names} could take it, so name the cost, as in {named}")
         return dict.fromkeys(self._variable, cost)
 
     def _costs(self) -> dict[Triple, int]:
@@ -202,17 +202,17 @@ class Reservation:
         return decision
 
     def _settle(self, cost: Cost | None) -> Steps[None]:
-        costs = {} if cost is None else self._by_triple(cost)
         with self._lock:
-            if self._closed and self._pid == os.getpid():
-                self._report(costs)
+            if self._closed and self._pid == os.getpid() and cost is not None:
+                self._report(self._by_triple(cost))
             if self._settled:
                 return
             if self._decision is None or self._request is None:
                 raise RuntimeError("the reservation has not been taken: enter it, or call take()")
             if self._pid != os.getpid():
                 raise RuntimeError("only the process that has taken a reservation can settle it")
-            self._report(costs)
+            if cost is not None:
+                self._report(self._by_triple(cost))
             self._settled = True
         yield from self._book(self._costs())
 
