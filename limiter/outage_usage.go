@@ -31,7 +31,9 @@ func (r *request) oweUsage() (owes bool) {
 	}
 	owe := func(a *account.Account, cost int64, to payee) {
 		debt := a.Correct(cost, cost, r.now()).Keep
-		r.outbox.Owe(debt, r.Err, to.charge(1, debt.Period), to.charge(-1, debt.Period))
+		usage := to.charge(1, debt.Period)
+		usage.IsUsage = true
+		r.outbox.Owe(debt, r.Err, usage, to.charge(-1, debt.Period))
 		owes = true
 	}
 	for i := range r.Limits {

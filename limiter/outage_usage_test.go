@@ -3,6 +3,7 @@ package limiter
 import (
 	"context"
 	"errors"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -62,6 +63,23 @@ func TestUndoneCallOfAnOutageIsNotCharged(t *testing.T) {
 		takeBack()
 		f.recover()
 		time.Sleep(untilFlush)
+		if got := f.used(daily); got != 30 {
+			t.Errorf("%d tokens are charged, want 30", got)
+		}
+	})
+}
+
+func TestUsageLeavesRoomForCharges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeStore()
+		l, r := f.limiter(t, Config{MaxLocalBytes: minLocalBytes})
+		f.set(func() { f.down = true; f.cutConnections() })
+		synctest.Wait()
+		for i := 0; r.tokensDropped.Load() == 0; i++ {
+			l.Allow(t.Context(), with(daily, func(l *Limit) { l.Key = strconv.Itoa(i) }))
+		}
+		l.Debit(t.Context(), costing(daily, 30))
+		f.recover()
 		if got := f.used(daily); got != 30 {
 			t.Errorf("%d tokens are charged, want 30", got)
 		}

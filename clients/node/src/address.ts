@@ -113,6 +113,7 @@ function parseNetwork(text: string): Network {
 
 /** Reads an address with or without a port, brackets and a zone. */
 function parseHop(entry: string): bigint | undefined {
+  if (entry.includes(',')) return undefined // a list, whose first entry would pass for a host with a port
   const text = entry.trim(), [, bracketed, beforePort] = /^\[(.*)\](?::[^:]*)?$|^([^:]*):[^:]*$/.exec(text) ?? []
   return parseAddress(bracketed ?? beforePort ?? text)
 }

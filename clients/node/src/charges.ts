@@ -1,7 +1,7 @@
 // Sends plain charges and refunds, each at most once. One that certainly has not reached the store
 // is kept. Times are Unix milliseconds.
 import { NoRoom, Rejection, rejectsArguments, ReplyLost, StoreError, Unanswered } from './error.js'
-import type { Outbox, Debt, Delivery } from './outbox.js'
+import { type Debt, type Delivery, MAX_KEPT_USAGE, type Outbox } from './outbox.js'
 
 /** Bounds the parts of different ages that are kept for one key. */
 const MAX_PARTS = 16
@@ -71,16 +71,16 @@ export function keepUncounted(outbox: Outbox, charge: Charge, error: StoreError)
   // A charge has other arguments than the check, but would meet any other rejection too.
   const isFinal = error instanceof Rejection && !rejectsArguments(error)
   // Any error but a StoreError comes from a reply that cannot be read, which may have allowed the call.
-  if (error instanceof StoreError && !isFinal) keepCharge(outbox, charge, error)
+  if (error instanceof StoreError && !isFinal) keepCharge(outbox, charge, error, MAX_KEPT_USAGE)
 }
 
 /** cause is the error of the last attempt to send it, if there was one. */
-export function keepCharge(outbox: Outbox, charge: Charge, cause?: StoreError): void {
+export function keepCharge(outbox: Outbox, charge: Charge, cause?: StoreError, room?: number): void {
   if (charge.tokens === 0) return
   const id = idOf(charge)
   const kept = outbox.get(id, cause)
   if (kept instanceof Charges) kept.add(charge)
-  else outbox.keep(id, new Charges(outbox, charge), cause)
+  else outbox.keep(id, new Charges(outbox, charge), cause, room)
 }
 
 function idOf({ account, group }: Charge): string {

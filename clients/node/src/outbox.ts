@@ -16,6 +16,9 @@ const REFUSED_BATCH = 16
 /** Bounds each queue to a few megabytes, at about the number that the Go library keeps. */
 export const MAX_KEPT_CHARGES = 13_000
 
+/** An outage brings the usage of a check for each caller, which must leave room for the costs that the program reports. */
+export const MAX_KEPT_USAGE = MAX_KEPT_CHARGES * 3 / 4
+
 export type Delivery = Omit<Request, keyof Command>
 
 /** Tokens that the store is to get: the charges for one key, or a settlement. */
@@ -72,11 +75,11 @@ export class Outbox implements ExitWatcher {
   }
 
   /** Keeps a debt for whose ID get has none. cause is the error of the last attempt to send it. */
-  keep(id: string, debt: Debt, cause?: StoreError): void {
+  keep(id: string, debt: Debt, cause?: StoreError, room = MAX_KEPT_CHARGES): void {
     const queue = this.#queueFor(id, cause)
     if (this.#closed) {
       debt.drop(this.#closed)
-    } else if (queue.size >= MAX_KEPT_CHARGES) {
+    } else if (queue.size >= room) {
       debt.drop(new StoreError('FULL', 'too many charges wait for the store'))
     } else {
       queue.set(id, debt)

@@ -28,6 +28,17 @@ async function start(t, isCluster) {
 }
 
 describe('the usage of an outage', { concurrency: true }, () => {
+  test('leaves room for a charge', async t => {
+    const { network, limiter, dropped, server } = await start(t)
+    await network.set('down')
+    await until(async () => (await limiter.check('probe', { name: 'probe', rule: '1/1s' })).error)
+    for (let i = 0; dropped.length === 0; i++) await Promise.all(Array.from({ length: 100 }, (_, j) => limiter.check(`${i} ${j}`, year)))
+    await limiter.charge('a', 'big', 30)
+    assert.ok(!dropped.includes('big 30'))
+    await network.set('up')
+    await eventually(async () => assert.equal(await usedOf(server, 'a', 'big'), 30))
+  })
+
   test('is charged for a check or wait with several callers, only if the whole call passes', async t => {
     const { network, limiter, dropped, endsAt } = await start(t)
     await network.set('down')

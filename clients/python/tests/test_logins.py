@@ -26,7 +26,6 @@ def with_login(server, login, path=""):
         (">pw", ":wrong@", "", "WRONGPASS"),
         (">pw", "nobody:pw@", "", "WRONGPASS"),
         (">pw", "", "", "NOAUTH"),
-        ("nopass", ":pw@", "", "without any password configured"),
         ("nopass", "", "/99", "out of range"),
         ("-select", "", "/1", "NOPERM"),
     ],

@@ -179,3 +179,18 @@ def test_a_repeated_check_may_have_counted_at_its_first_attempt(far, server, dro
     far._engine().owe(repeated, make_triples(b"", "a", [TOKENS], 7))
     far.close()
     assert (server.used("a", "tokens"), dropped) == (0, lost)
+
+
+def test_usage_leaves_room_for_charges(network, dropped):
+    with Limiter(
+        network.url,
+        timeout=LONG,
+        max_local_keys=8,
+        on_charge_dropped=lambda *charge: dropped.append(charge[:2]),
+    ) as limiter:
+        go_down(network, limiter)
+        for caller in range(8):
+            limiter.check(f"caller{caller}", BUDGET)
+        limiter.charge("payer", BUDGET, 30)
+        assert dropped == [("budget", 1)] * 2
+        network.set("up")

@@ -122,6 +122,11 @@ def test_a_first_call_waits_for_the_connection(server, monkeypatch):
         eventually(lambda: b"first" in proxy.received)
 
 
+def test_a_password_for_a_server_without_one(server):
+    with Limiter(server.url.replace("//", "//:secret@"), timeout=LONG) as limiter:
+        assert limiter.check("a", PLENTY).error is None
+
+
 @pytest.mark.parametrize(
     ("parameter", "hint"),
     [

@@ -81,6 +81,9 @@ func unmapped(p netip.Prefix) netip.Prefix {
 // host has one result: zones are dropped, and IPv4-mapped addresses become IPv4.
 func parseAddr(text string) netip.Addr {
 	text = strings.Trim(text, " \t")
+	if strings.Contains(text, ",") { // a list, whose first entry would pass for a host with a port
+		return netip.Addr{}
+	}
 	if strings.IndexByte(text, ':') < 0 && !strings.HasPrefix(text, "[") { // SplitHostPort would allocate an error
 		addr, _ := netip.ParseAddr(text)
 		return addr

@@ -38,6 +38,10 @@ type Charge struct {
 	SendBy time.Duration // the end of the window that it belongs to; 0 for any
 	At     time.Duration // when the tokens were used; for a key, only in a bucket's sum
 
+	// IsUsage says that it is the cost of a check which a failure mode has allowed. An outage brings one for
+	// each caller, so these leave a quarter of a queue to the costs that the program reports.
+	IsUsage bool
+
 	// These are for a policy.
 	Policy    string         // with its plan, if any
 	Rules     []keyrule.Rule // first that whose tokens count longest
@@ -62,8 +66,12 @@ func (c *Charge) clamp(tokens int64) int64 { return min(max(tokens, -c.maxTokens
 func (o *Outbox) Keep(c Charge) { o.keepCharge(c, nil) }
 
 func (o *Outbox) keepCharge(c Charge, cause error) {
+	maxBytes := o.config.MaxBytes
+	if c.IsUsage && c.kept == nil {
+		maxBytes -= maxBytes / 4
+	}
 	if c.kept != nil || c.Tokens != 0 && (c.SendBy == 0 || o.now() < c.SendBy) {
-		o.keep(o.sumOf(c), cause)
+		o.keepWithin(maxBytes, o.sumOf(c), cause)
 	}
 }
 

@@ -85,7 +85,9 @@ func (o *Outbox) Drop(c Charge, cause error) {
 }
 
 // keep has a debt sent later. cause is the error of the last attempt to send it, if there was one.
-func (o *Outbox) keep(d debt, cause error) {
+func (o *Outbox) keep(d debt, cause error) { o.keepWithin(o.config.MaxBytes, d, cause) }
+
+func (o *Outbox) keepWithin(maxBytes int, d debt, cause error) {
 	o.mu.Lock()
 	q := &o.waiting
 	if store.NoRoom(cause) || o.refused.debts[d.id()] != nil {
@@ -97,7 +99,7 @@ func (o *Outbox) keep(d debt, cause error) {
 	}
 	err := o.closed
 	if err == nil {
-		err = q.add(d, o.config.MaxBytes, o.now())
+		err = q.add(d, maxBytes, o.now())
 	}
 	o.mu.Unlock()
 	if report != nil {

@@ -25,6 +25,7 @@ _FIRST_TIMEOUT = 0.25  # seconds that one of several servers may take before the
 _HANDSHAKES = 3  # that a server may close before that is an outage
 _READ_BYTES = 1 << 16
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+_NO_PASSWORD = "without any password configured"  # in the reply to AUTH
 _CLIENT_NAME = "cellserver-limiter"  # a connection with this name gets the closing notice
 _CLOSED = "the server closed the connection"
 
@@ -159,6 +160,8 @@ class Connector:
         try:
             connection.ask(*words)
         except ReplyError as error:
+            if _NO_PASSWORD in str(error):  # clients get a password before the server does
+                return
             if wants_login(error) or is_refusal(error):
                 self._target.logins.rejected(address, error)
             raise

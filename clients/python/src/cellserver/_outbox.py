@@ -183,12 +183,17 @@ class Outbox:
             why = Unanswered(f"{cause}; {line.doubt()}") if debt.taken is None else cause
             self._reporter.dropped(line.triple.name, tokens, why)
 
-    def keep(self, debts: Iterable[Debt], *, refused: bool = False) -> None:
-        """Have them sent when the store is back or, if it has refused them, when it has room."""
+    def keep(self, debts: Iterable[Debt], *, refused: bool = False, usage: bool = False) -> None:
+        """Have them sent when the store is back or, if it has refused them, when it has room.
+
+        An outage brings the usage of a check for each caller, so that leaves a quarter of a queue
+        to the costs that the program reports.
+        """
+        room = self._size - self._size // 4 if usage else self._size
         for debt in debts:
             if isinstance(debt, Charge) and not debt.tokens:
                 continue
-            expired = self._add(debt, refused)
+            expired = self._add(debt, refused, room)
             if expired is None:
                 self._drop(debt, StoreError(_CLOSED if self._closed else _FULL))
             for part in expired or ():
@@ -218,7 +223,7 @@ class Outbox:
                 in_doubt = True
         charges = [each for each in charges if not rejects_for_good(result, each.triple)]
         if not in_doubt:
-            return self.keep(charges, refused=isinstance(result, NoRoom))
+            return self.keep(charges, refused=isinstance(result, NoRoom), usage=True)
         for charge in charges:
             self._drop(charge, Unanswered(_CHECK_IN_DOUBT))
 
@@ -230,11 +235,11 @@ class Outbox:
         for check, charges in zip(ended, costs, strict=True):
             self._conclude_check(check, charges)
 
-    def _add(self, debt: Debt, refused: bool) -> list[Charge] | None:
+    def _add(self, debt: Debt, refused: bool, room: int) -> list[Charge] | None:
         """Return the expired parts that have made room for it, or None if it cannot be kept."""
         with self._lock:
             queue = self._refused if refused or debt.target in self._refused else self._kept
-            if self._closed or (debt.target not in queue and len(queue) >= self._size):
+            if self._closed or (debt.target not in queue and len(queue) >= room):
                 return None
             parts, expired = queue.pop(debt.target, []), []
             if isinstance(debt, Charge):
