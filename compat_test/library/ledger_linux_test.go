@@ -32,11 +32,10 @@ const (
 // every planned event, the server must have exactly that usage for each caller. A kill may cost what
 // docs/operate/what-is-lost.md says: the calls in flight can be lost, and the checks among them can count twice.
 func TestLedger(t *testing.T) {
-	if !testenv.Heavy() {
-		t.Skip("it takes minutes, so it needs CELLSERVER_HEAVY=1")
-	}
-	for _, program := range append(slices.Clone(languages), "cellgate") {
-		for _, port := range []string{"cluster", "standalone"} {
+	testenv.SkipUnlessAll(t)
+	// Each case takes half a minute.
+	for _, program := range testenv.Size([]string{"Go"}, append(slices.Clone(languages), "cellgate")) {
+		for _, port := range testenv.Size([]string{"standalone"}, []string{"cluster", "standalone"}) {
 			t.Run(program+"/"+port, func(t *testing.T) { testLedger(t, program, port) })
 		}
 	}

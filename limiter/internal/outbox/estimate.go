@@ -14,6 +14,9 @@ import (
 // it got the call after all and has taken the estimate, as a stopped server does when it goes on.
 
 func errInDoubt(estimate, cost int64) error {
+	if cost == estimate { // as for a plain check
+		return errNoReply
+	}
 	return fmt.Errorf("the request cost %d, and it is unknown whether the store took the estimate of %d", cost, estimate)
 }
 
