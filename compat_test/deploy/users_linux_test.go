@@ -170,7 +170,7 @@ func (s userStore) useLibrary(t *testing.T) {
 		}
 	}
 	r := l.Reserve(t.Context(), "bob", limiter.Policy{Name: "streams"}, tokens)
-	if err := errors.Join(r.Err, r.Add(2), r.Settle(), l.Charge(t.Context(), "bob", tokens, 5).Err, l.Close()); err != nil {
+	if err := errors.Join(r.Err, r.Add(2, tokens.Name), r.Settle(), l.Charge(t.Context(), "bob", tokens, 5).Err, l.Close()); err != nil {
 		t.Error(err)
 	}
 }

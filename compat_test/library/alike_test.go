@@ -83,6 +83,10 @@ func (h *history) setNetwork(state string) {
 func (h *history) books(p player) map[string]int64 {
 	books := map[string]int64{}
 	maps.Copy(books, p.do(object{"dropped": object{}}).Dropped)
+	// A check of an outage under a policy that the server lacks is queued, and later dropped, unless the
+	// library goes by a rejection that it remembers. The libraries do that for different calls.
+	delete(books, "typo")
+	delete(books, "gone")
 	for _, org := range historyOrgs {
 		books[org] = p.node.Used(h.T, org+" tokens")
 	}
