@@ -2,7 +2,6 @@ package library_test
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -41,8 +40,16 @@ func startDriver(t testing.TB, language, url string, timeout time.Duration) driv
 	case "Node":
 		words = harness.NodeProgram(t, "../../clients/node/test/driver.mjs")
 	}
-	ctx, stop := context.WithCancel(t.Context())
-	cmd := testenv.CommandContext(ctx, words[0], append(words[1:], url, fmt.Sprint(timeout.Milliseconds()))...)
+	ask := startLineProgram(t, append(words, url, fmt.Sprint(timeout.Milliseconds())))
+	return func(step object) (a answer) {
+		ask(step, &a)
+		return a
+	}
+}
+
+// startLineProgram starts a program that answers each line of JSON with one.
+func startLineProgram(t testing.TB, words []string) (ask func(step object, reply any)) {
+	cmd := testenv.CommandContext(t.Context(), words[0], words[1:]...)
 	var log strings.Builder
 	cmd.Stderr = &log
 	in, inErr := cmd.StdinPipe()
@@ -51,17 +58,15 @@ func startDriver(t testing.TB, language, url string, timeout time.Duration) driv
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		stop()
 		if err := cmd.Wait(); t.Failed() {
-			t.Logf("%s ended with %v:\n%s", language, err, &log)
+			t.Logf("%s ended with %v:\n%s", words, err, &log)
 		}
 	})
-	steps, answers := json.NewEncoder(in), json.NewDecoder(out)
-	return func(step object) (a answer) {
-		if err := cmp.Or(steps.Encode(step), answers.Decode(&a)); err != nil {
-			t.Errorf("%s, %v: %v", language, step, err)
+	steps, replies := json.NewEncoder(in), json.NewDecoder(out)
+	return func(step object, reply any) {
+		if err := cmp.Or(steps.Encode(step), replies.Decode(reply)); err != nil {
+			t.Errorf("%v: %v", step, err)
 		}
-		return a
 	}
 }
 

@@ -1,8 +1,6 @@
 package library_test
 
 import (
-	"cmp"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -73,29 +71,6 @@ func startLedgerProcess(t *testing.T, program, url string, i int) ledgerProcess 
 			}
 			return failed, dropped
 		},
-	}
-}
-
-// startLineProgram starts a program that answers each line of JSON with one.
-func startLineProgram(t *testing.T, words []string) (ask func(step object, reply any)) {
-	cmd := testenv.CommandContext(t.Context(), words[0], words[1:]...)
-	var log strings.Builder
-	cmd.Stderr = &log
-	in, inErr := cmd.StdinPipe()
-	out, outErr := cmd.StdoutPipe()
-	if err := cmp.Or(inErr, outErr, cmd.Start()); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := cmd.Wait(); t.Failed() {
-			t.Logf("%s ended with %v:\n%s", words, err, &log)
-		}
-	})
-	steps, replies := json.NewEncoder(in), json.NewDecoder(out)
-	return func(step object, reply any) {
-		if err := cmp.Or(steps.Encode(step), replies.Decode(reply)); err != nil {
-			t.Errorf("%v: %v", step, err)
-		}
 	}
 }
 

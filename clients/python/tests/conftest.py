@@ -3,6 +3,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from network import Network
 from servers import LONG, ROOT, Processes
 
 from cellserver import Limiter
@@ -35,6 +36,18 @@ def limiter(server):
     server.call("FLUSHALL")
     with Limiter(server.url, timeout=LONG) as limiter:
         yield limiter
+
+
+@pytest.fixture
+def network(server):
+    server.call("FLUSHALL")
+    with Network(server.port) as network:
+        yield network
+
+
+@pytest.fixture
+def dropped():
+    return []
 
 
 @pytest.fixture

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from network import CLOSES_AT_REPLY, CLOSES_WITH_NOTICE, Network
+from network import CLOSES_AT_REPLY, CLOSES_WITH_NOTICE
 from servers import LONG, eventually
 
 from cellserver import Limit, Limiter, Policy, _node, _outbox
@@ -14,18 +14,6 @@ from cellserver._triples import make_triples
 
 TOKENS = Policy("tokens", fallback="1M/month")
 BUDGET = Limit("budget", "1000/36500d window")
-
-
-@pytest.fixture
-def network(server):
-    server.call("FLUSHALL")
-    with Network(server.port) as network:
-        yield network
-
-
-@pytest.fixture
-def dropped():
-    return []
 
 
 @pytest.fixture

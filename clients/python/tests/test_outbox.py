@@ -32,11 +32,6 @@ def port():
 
 
 @pytest.fixture
-def dropped():
-    return []
-
-
-@pytest.fixture
 def connect(port, dropped):
     def hook(name, tokens, cause):
         dropped.append((name, tokens, str(cause)))

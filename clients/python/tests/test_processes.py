@@ -24,11 +24,6 @@ pytestmark = pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 
 
 @pytest.fixture
-def dropped():
-    return []
-
-
-@pytest.fixture
 def network(limiter, server):
     with Network(server.port) as network:
         yield network

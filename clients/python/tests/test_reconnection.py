@@ -7,23 +7,11 @@ import ssl
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from network import CLOSES_AT_COMMAND, CLOSES_AT_REPLY, CLOSES_WITH_NOTICE, Network
+from network import CLOSES_AT_COMMAND, CLOSES_AT_REPLY, CLOSES_WITH_NOTICE
 from servers import LONG, certificate, eventually, free_port
 
 from cellserver import Limiter, Policy, _node
 from cellserver._errors import NotRun, Unanswered
-
-
-@pytest.fixture
-def network(server):
-    server.call("FLUSHALL")
-    with Network(server.port) as network:
-        yield network
-
-
-@pytest.fixture
-def dropped():
-    return []
 
 
 @pytest.fixture

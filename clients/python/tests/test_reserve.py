@@ -222,11 +222,6 @@ def test_a_refund_goes_by_the_stores_window(limiter, monkeypatch):
 
 
 @pytest.fixture
-def dropped():
-    return []
-
-
-@pytest.fixture
 def network(limiter, server):
     with Network(server.port) as network:
         yield network

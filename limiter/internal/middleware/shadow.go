@@ -1,14 +1,15 @@
 package middleware
 
-import "github.com/cellserver/cellserver/limiter"
-
-const shadowPrefix = "shadow:"
+import (
+	"github.com/cellserver/cellserver/internal/rule/caller"
+	"github.com/cellserver/cellserver/limiter"
+)
 
 // inShadow returns a copy of the call for callers of its own, so that it changes nobody's real usage or ban.
 func (c Call) inShadow() Call {
 	return Call{
 		Limits: allInShadow(c.Limits), Policies: allInShadow(c.Policies), Mixed: allInShadow(c.Mixed),
-		ID: shadowPrefix + c.ID,
+		ID: caller.ShadowPrefix + c.ID,
 	}
 }
 
@@ -37,5 +38,5 @@ func shadowKey(key string) string {
 	if key == "" {
 		return ""
 	}
-	return shadowPrefix + key
+	return caller.ShadowPrefix + key
 }

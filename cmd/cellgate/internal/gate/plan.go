@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
+	"github.com/cellserver/cellserver/internal/rule/caller"
 	"github.com/cellserver/cellserver/limiter"
 )
 
@@ -118,10 +119,6 @@ type Options struct {
 	Quota     bool // every rule is in quota mode
 }
 
-// shadowPrefix begins the identities and, after the KeyPrefix, the keys of all that is in shadow mode. So
-// that changes no usage by which others are refused, and gets nobody banned.
-const shadowPrefix = "shadow:"
-
 // Plan returns the status of each descriptor before anything is counted.
 func Plan(set *rules.Set, options Options, req *Request) ([]Status, error) {
 	switch {
@@ -169,7 +166,7 @@ func Plan(set *rules.Set, options Options, req *Request) ([]Status, error) {
 			s.Call, s.Quota = new(PolicyCall), false
 			s.Call.ID, s.Call.Policy = rule.Call(s.Entries, d.Origins)
 			if options.Shadow {
-				s.Call.ID = shadowPrefix + s.Call.ID
+				s.Call.ID = caller.ShadowPrefix + s.Call.ID
 			}
 		default:
 			limits, s.Shadow, s.Quota = rule.Limits, rule.Shadow, options.Quota || rule.Quota
@@ -191,7 +188,7 @@ func Plan(set *rules.Set, options Options, req *Request) ([]Status, error) {
 			var buffer [256]byte
 			key := append(buffer[:0], options.KeyPrefix...)
 			if options.Shadow || s.Shadow {
-				key = append(key, shadowPrefix...)
+				key = append(key, caller.ShadowPrefix...)
 			}
 			key = rules.AppendKey(key, req.Domain, s.Entries, rule, &limits[j])
 			uses = append(uses, Use{Limit: &limits[j], Key: string(key), Hits: hits})
