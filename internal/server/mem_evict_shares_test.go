@@ -233,7 +233,7 @@ type limitHolding struct {
 // weigh drops the evicted keys from the cohorts, and returns the holdings in bytes.
 func (r *sharesRun) weigh() (all holding, classes [len(classShares)]classHolding) {
 	r.s.maxmemory.warmUp.end() // a server that has started nearly full would wait for more keys before it evicts
-	eventually(r.t, "the server is within maxmemory", func() bool { return !r.s.isOverLimit(r.s.config()) })
+	r.finishEviction()
 	r.s.shards.ExclusivelyAll(waitForShard, func() {
 		for _, c := range r.cohorts {
 			limit, before := sharedLimits[c.limit], len(c.keys)

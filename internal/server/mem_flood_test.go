@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
@@ -141,10 +142,31 @@ func (r *floodRun) flood(shapes ...floodShape) {
 		}
 	}
 	r.c.expect("SELECT 0", "OK")
-	eventually(r.t, "the server is within maxmemory", func() bool { return !r.s.isOverLimit(r.s.config()) })
+	r.finishEviction()
 	if allowed != 100 || r.count("evicted_keys") == before {
 		r.t.Errorf("%s: a newcomer got %d of 100 calls, and %d keys were evicted", shapes[0].name, allowed, r.count("evicted_keys")-before)
 	}
+}
+
+// finishEviction waits until the server is within maxmemory. A shard whose chosen keys were all used lately waits for
+// new keys before it evicts them. The test sends no more, so it tells such a shard that eviction cannot wait.
+func (r *floodRun) finishEviction() {
+	r.t.Helper()
+	s, c := r.s, r.s.config()
+	eventually(r.t, "the server is within maxmemory", func() bool {
+		if !s.isOverLimit(c) {
+			return true
+		}
+		s.shards.ExclusivelyAll(waitForShard, func() {
+			for _, l := range s.loops {
+				if s.isOverLimit(c) && !l.evict(c) {
+					l.evictSome(c, eviction.CannotWait)
+					l.weighShard()
+				}
+			}
+		})
+		return false
+	})
 }
 
 func (r *floodRun) count(name string) int {
@@ -334,7 +356,7 @@ func TestLossIsReported(t *testing.T) {
 	r := startFloodRun(t, floodConfig(t, 2))
 	repeatCalls(t, r.c, 100_000, 110_000, "CL.THROTTLE shop365:login:# 4 5 900")
 	repeatCalls(t, r.c, 100_000, 120_000, "CL.THROTTLE shop365:quota:# 99 100 900 20")
-	eventually(t, "the server is within maxmemory", func() bool { return !r.s.isOverLimit(r.s.config()) })
+	r.finishEviction()
 	keys, budgets, last := r.count("evicted_keys"), r.count("evicted_budgets"), field(r.c, "stats", "last_evicted_budget")
 	if keys == 0 || budgets != keys || last != `keys named "shop365:quota:*"` {
 		t.Errorf("%d keys and %d budgets were evicted, lately %s", keys, budgets, last)
