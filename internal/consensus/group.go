@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -189,12 +190,15 @@ var (
 	errUnknown  = errors.New("ERR It is unknown whether the change was made: the leader was replaced. Look at CLUSTER NODES")
 )
 
-// result waits for a future. raft never resolves those that it has committed but not yet applied when
-// it shuts down.
+// result waits for a future. When raft shuts down, it never resolves those that are still in its queues,
+// such as an entry that is committed but not yet applied, or a transfer of the leadership.
 func (g *group) result(future raft.Future) error { return g.resultWithin(context.Background(), future) }
 
 // resultWithin is result for a caller that may give up sooner.
 func (g *group) resultWithin(ctx context.Context, future raft.Future) error {
+	returned := make(chan struct{})
+	defer close(returned)
+	unblockOn(returned, future) // or the goroutine could wait for ever
 	done := make(chan error, 1)
 	go func() { done <- future.Error() }()
 	select {
@@ -204,6 +208,14 @@ func (g *group) resultWithin(ctx context.Context, future raft.Future) error {
 		return raft.ErrRaftShutdown
 	case <-ctx.Done():
 		return ctx.Err()
+	}
+}
+
+// unblockOn makes a future's Error return once a channel is closed. raft has a field for that, but sets it
+// only for snapshots, and does not export the types of its futures.
+func unblockOn(closed chan struct{}, future raft.Future) {
+	if pending := reflect.ValueOf(future); pending.Kind() == reflect.Pointer { // any other is a refusal, which never blocks
+		pending.Elem().FieldByName("ShutdownCh").Set(reflect.ValueOf(closed))
 	}
 }
 

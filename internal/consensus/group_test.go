@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/cellserver/cellserver/cluster"
 )
 
@@ -49,6 +51,23 @@ func TestEndedGroup(t *testing.T) {
 		for range 50 { // raft picks at random whether it refuses or says nothing
 			if g.isConfirmed(g.raft.CurrentTerm(), 0) {
 				t.Error("it leads")
+			}
+		}
+	})
+}
+
+// TestEndedGroupLeavesNoGoroutine: raft takes a request that it will never answer. A goroutine that still waited for the
+// answer would make inFakeTime panic.
+func TestEndedGroupLeavesNoGoroutine(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		n := newNetwork(t)
+		g := n.start("ab")[0].group.Load()
+		n.stop("a")
+		successor := raft.ServerID(idOf("b"))
+		for range 50 { // raft picks at random whether it refuses or says nothing
+			transfer := g.raft.LeadershipTransferToServer(successor, raft.ServerAddress(successor))
+			if err := g.result(transfer); err != raft.ErrRaftShutdown {
+				t.Fatalf("a transfer of the leadership returns %v, want %v", err, raft.ErrRaftShutdown)
 			}
 		}
 	})
