@@ -21,12 +21,6 @@ def advance(monkeypatch):
     return passed.append
 
 
-@pytest.fixture
-def network(limiter, server):
-    with Network(server.port) as network:
-        yield network
-
-
 def answered(limiter):
     """Wait until the only ticket's renewal has an outcome."""
     [ticket] = limiter._engine().renewals._held

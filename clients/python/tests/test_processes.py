@@ -13,7 +13,6 @@ from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 import pytest
-from network import Network
 from servers import LONG, eventually
 
 from cellserver import Limit, Limiter, Policy, _outbox
@@ -21,12 +20,6 @@ from cellserver import Limit, Limiter, Policy, _outbox
 BUDGET = Limit("budget", "1000/36500d window")
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
-
-
-@pytest.fixture
-def network(limiter, server):
-    with Network(server.port) as network:
-        yield network
 
 
 @pytest.fixture

@@ -10,7 +10,6 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 import pytest
-from network import Network
 from proxy import Proxy
 from servers import LONG, eventually
 
@@ -219,12 +218,6 @@ def test_a_refund_goes_by_the_stores_window(limiter, monkeypatch):
         reservation.cost = 10
         now += 2
     assert used(limiter, yearly) == 10
-
-
-@pytest.fixture
-def network(limiter, server):
-    with Network(server.port) as network:
-        yield network
 
 
 @pytest.fixture
