@@ -65,6 +65,7 @@ type plan struct {
 	depths, rates     []int
 	counts            []int // of shards
 	form, points      string
+	traffic           string // a folder
 	rate, memoryCalls int
 	idle              int
 	bare              bool

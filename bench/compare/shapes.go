@@ -3,7 +3,9 @@ package main
 import (
 	"context"
 	"flag"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/cellserver/cellserver/bench/internal/loadgen"
 )
@@ -38,16 +40,41 @@ const (
 )
 
 func defineShapes(p *plan, flags *flag.FlagSet) {
-	p.references = []string{p.peer()}
-	for _, s := range shapes {
-		p.rows = append(p.rows, s.name)
-	}
-	defineNames(flags, &p.rows, "rows", p.rows)
+	p.references, p.depths = []string{p.peer()}, []int{1, 16}
+	flags.Func("rows", "names of the rows, with commas (default: all)", func(text string) error {
+		p.rows = strings.Split(text, ",")
+		return nil
+	})
+	flags.StringVar(&p.traffic, "traffic", "", "a folder whose "+trafficFile+" has the rows, in place of the shapes of CL.THROTTLE")
+	flags.BoolVar(&p.bare, "bare", false, "with -traffic: turn persistence off, in place of each server's default settings")
+	defineCounts(flags, &p.depths, "depths", "with -traffic: lengths of the pipelines")
 	defineBaseline(p, flags)
+}
+
+// chosen returns the rows that -rows names, or all of them.
+func chosen[Row any](all []Row, names []string, nameOf func(Row) string) (rows []Row, err error) {
+	if names == nil {
+		return all, nil
+	}
+	for _, name := range names {
+		i := slices.IndexFunc(all, func(r Row) bool { return nameOf(r) == name })
+		if i < 0 {
+			return nil, fmt.Errorf("-rows: there is no row %q", name)
+		}
+		rows = append(rows, all[i])
+	}
+	return rows, nil
 }
 
 // shapes measures the CPU time of a call on bare servers, in each shape.
 func (b *bench) shapes(ctx context.Context) error {
+	if b.traffic != "" {
+		return b.replayTraffic(ctx)
+	}
+	rows, err := chosen(shapes, b.rows, func(s shape) string { return s.name })
+	if err != nil {
+		return err
+	}
 	kinds, servers, err := b.startAll(ctx, deployment{}, longLived)
 	if err != nil {
 		return err
@@ -57,10 +84,7 @@ func (b *bench) shapes(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, shape := range shapes {
-		if !slices.Contains(b.rows, shape.name) {
-			continue
-		}
+	for _, shape := range rows {
 		t := cpuTable(shape.name)
 		for _, s := range servers {
 			if err := s.setShape(ctx, shape); err != nil {

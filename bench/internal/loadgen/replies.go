@@ -132,7 +132,7 @@ func (r *reader) require(ok bool) {
 	}
 }
 
-// skip reads a reply that consists of arrays, integers and strings.
+// skip reads a reply that consists of arrays, integers, strings and nulls.
 func (r *reader) skip() {
 	switch rest := r.in[r.at:]; {
 	case len(rest) == 0:
@@ -141,6 +141,8 @@ func (r *reader) skip() {
 		for n := r.integer('*'); n > 0 && r.err == nil; n-- {
 			r.skip()
 		}
+	case bytes.HasPrefix(rest, []byte("$-")):
+		r.integer('$')
 	case rest[0] == '$':
 		r.skipText()
 	case rest[0] == '+':
