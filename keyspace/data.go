@@ -58,11 +58,13 @@ func (a *arena) dataHeader(record uint32) uint32 {
 
 func (a *arena) uint16At(at uint32) int { return int(a.byte(at)) | int(a.byte(at+1))<<8 }
 
+func (a *arena) usedBytes(header uint32) int { return a.uint16At(header+2) &^ pinnedBit }
+
 // data returns the record's data: a part of its block, or a copy in scratch where it lies across
 // blocks. It is never nil.
 func (a *arena) data(record uint32, scratch *[]byte) []byte {
 	header := a.dataHeader(record)
-	at, n := header+dataHeaderBytes, a.uint16At(header+2)&^pinnedBit
+	at, n := header+dataHeaderBytes, a.usedBytes(header)
 	if begin := int(at % arenaBlockBytes); begin+n <= arenaBlockBytes {
 		return a.blocks[at/arenaBlockBytes].bytes()[begin : begin+n : begin+n]
 	}

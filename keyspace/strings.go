@@ -43,6 +43,15 @@ func (s *Strings) FindAt(place *Place, hash uint64, key []byte) StringEntry {
 	return StringEntry{entry, place.segment}
 }
 
+// IsIn reports whether a place, which may be nil, was last located in that table.
+func (p *Place) IsIn(s *Strings) bool { return p != nil && p.table == &s.table }
+
+// DataBytes returns the length of Data, without copying any.
+func (s *Strings) DataBytes(e StringEntry) int {
+	a := &e.segment.arena
+	return a.usedBytes(a.dataHeader(e.group.record(e.slot)))
+}
+
 // Data returns the data of an entry that exists. It is never nil. It is valid until the next call
 // that returns data or changes the table, and must be copied before it is passed to Put.
 func (s *Strings) Data(e StringEntry) []byte {
@@ -172,16 +181,16 @@ func (s *Strings) Evict(cursor uint64, now int64, expiringOnly bool, evicted Evi
 }
 
 // AddStrings is Add for a key in a table with data.
-func (p *Preload) AddStrings(s *Strings, hash uint64, key []byte) {
-	p.Add(&s.table, hash, key)
+func (p *Preload) AddStrings(s *Strings, hash uint64, key []byte) *Place {
+	place := p.Add(&s.table, hash, key)
 	p.lengths[p.keys-1] += dataHeaderBytes + preloadedDataBytes
+	return place
 }
 
 // AddRead is AddStrings for a key that will not be inserted. It returns the key's place, for FindAt.
 func (p *Preload) AddRead(s *Strings, hash uint64, key []byte) *Place {
-	p.AddStrings(s, hash, key)
-	p.reads |= 1 << (p.keys - 1)
-	return &p.places[p.keys-1]
+	p.reads |= 1 << p.keys
+	return p.AddStrings(s, hash, key)
 }
 
 // preloadedDataBytes reaches into the next cache line where a short value may.

@@ -35,7 +35,11 @@ func (e *Engine) stringEntry(key *Key) keyspace.StringEntry {
 	if !e.mayBeString(key) {
 		return keyspace.StringEntry{}
 	}
-	return e.strings[key.DB].Find(key.Hash, key.Bytes)
+	table := e.strings[key.DB]
+	if key.place.IsIn(table) {
+		return table.FindAt(key.place, key.Hash, key.Bytes)
+	}
+	return table.Find(key.Hash, key.Bytes)
 }
 
 func (e *Engine) lives(entry keyspace.StringEntry) bool {
@@ -79,14 +83,21 @@ func (e *Engine) nextStringPreload() *keyspace.Preload {
 }
 
 // preloadStrings is the second half of Preload. A key that has a TAT is not looked for among the strings.
+// One that seems to be a string gets its place there.
 func (e *Engine) preloadStrings() {
+	var places [keyspace.PreloadKeys]*keyspace.Place
 	for i := range e.besideStrings {
 		if key := &e.besideStrings[i]; !key.place.SeemsThere() && e.hasStrings(key.DB) {
-			e.nextStringPreload().AddStrings(e.strings[key.DB], key.Hash, key.Bytes)
+			places[i] = e.nextStringPreload().AddStrings(e.strings[key.DB], key.Hash, key.Bytes)
+		}
+	}
+	e.stringPreload.Run(e.stringClock())
+	for i, place := range places[:len(e.besideStrings)] {
+		if place != nil && place.SeemsThere() {
+			*e.besideStrings[i].place = *place
 		}
 	}
 	clear(e.besideStrings)
-	e.stringPreload.Run(e.stringClock())
 	e.besideStrings, e.preloads = e.besideStrings[:0], false
 }
 

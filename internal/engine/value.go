@@ -88,15 +88,29 @@ func (e *Engine) Value(key Key) (v Value, live bool) {
 	return v, live
 }
 
-// TouchValue is Value for a read that counts as a use of the key when keys are evicted.
-func (e *Engine) TouchValue(key Key) (v Value, live bool) {
-	_, v, live = e.findValue(&key)
+// View is Value with bytes that belong to the table. They are valid until the engine is used again, and must not be stored.
+func (e *Engine) View(key Key) (v Value, live bool) {
+	_, v, live = e.findStored(&key)
 	e.countLookup(v.endNanos())
-	if live {
-		e.recent.Note(key.Hash)
-	}
 	return v, live
 }
+
+// Measure is Value for a caller who needs only the expiry and the length, and takes as long for a value of any length.
+func (e *Engine) Measure(key Key) (expiryMillis int64, length int, live bool) {
+	v := absent
+	if entry := e.stringEntry(&key); e.lives(entry) {
+		v.ExpiryMillis, length, live = *entry.Value(), e.strings[key.DB].DataBytes(entry), true
+	} else if tatNanos, isTAT := e.peek(&key); isTAT {
+		var digits [tatDigits]byte
+		v = TATValue(tatNanos)
+		length, live = len(v.AppendText(digits[:0])), true
+	}
+	e.countLookup(v.endNanos())
+	return v.ExpiryMillis, length, live
+}
+
+// NoteUse counts a read of a live key as a use of it, for when keys are evicted.
+func (e *Engine) NoteUse(key Key) { e.recent.Note(key.Hash) }
 
 // PeekValue is Value without counting a hit or a miss.
 func (e *Engine) PeekValue(key Key) (v Value, live bool) {

@@ -17,24 +17,34 @@ import (
 
 // This file has the commands on single keys that neither read nor write a key's value, nor set its expiry.
 
-// eachKey calls do for each key, in order, of a call whose words are all keys. If there are several, it first prefetches the
-// memory that their lookups need, which halves the time of a command with very many keys.
+// eachKey calls do for each key of a call, in order. If there are more than two, it first prefetches the memory that their
+// lookups need, which halves the time of a command with very many keys.
 func (env *Env) eachKey(c Call, do func(e *engine.Engine, key engine.Key)) {
-	if len(c.Args) == 2 {
+	step := c.Command.Keys.Step
+	if len(c.Args) <= 1+2*step {
 		do(env.Shards.EngineOf(c.Key), c.Key)
+		if len(c.Args) > 1+step {
+			second := env.Shards.Key(c.Key.DB, c.Args[1+step])
+			do(env.Shards.EngineOf(second), second)
+		}
 		return
 	}
-	var keys [keyspace.PreloadKeys]engine.Key
-	for words := range slices.Chunk(c.Args[1:], len(keys)) {
-		for i, word := range words {
-			keys[i] = env.Shards.Key(c.Key.DB, word)
+	var memory [keyspace.PreloadKeys / 2]engine.Key
+	for words := range slices.Chunk(c.Args[1:], len(memory)*step) {
+		keys := memory[:len(words)/step]
+		for i := range keys {
+			keys[i] = env.Shards.Key(c.Key.DB, words[i*step])
 			env.Shards.EngineOf(keys[i]).Announce(&keys[i])
 		}
-		for i := range words {
-			env.Shards.EngineOf(keys[i]).Preload()
+		var last *engine.Engine
+		for _, key := range keys {
+			if e := env.Shards.EngineOf(key); e != last {
+				e.Preload()
+				last = e
+			}
 		}
-		for i := range words {
-			do(env.Shards.EngineOf(keys[i]), keys[i])
+		for _, key := range keys {
+			do(env.Shards.EngineOf(key), key)
 		}
 	}
 }
@@ -49,23 +59,27 @@ func del(env *Env, c Call, w *resp.Writer) {
 	w.Int(deleted)
 }
 
-func exists(env *Env, c Call, w *resp.Writer) { countLive(env, c, w, (*engine.Engine).Value) }
+func exists(env *Env, c Call, w *resp.Writer) { countLive(env, c, w, false) }
 
-func touch(env *Env, c Call, w *resp.Writer) { countLive(env, c, w, (*engine.Engine).TouchValue) }
+func touch(env *Env, c Call, w *resp.Writer) { countLive(env, c, w, true) }
 
-// countLive replies with the number of the call's keys that read finds alive.
-func countLive(env *Env, c Call, w *resp.Writer, read func(*engine.Engine, engine.Key) (engine.Value, bool)) {
+// countLive replies with the number of the call's keys that are alive.
+func countLive(env *Env, c Call, w *resp.Writer, isUse bool) {
 	found := int64(0)
 	env.eachKey(c, func(e *engine.Engine, key engine.Key) {
-		if _, live := read(e, key); live {
+		_, _, live := e.Measure(key)
+		if live {
 			found++
+		}
+		if live && isUse {
+			e.NoteUse(key)
 		}
 	})
 	w.Int(found)
 }
 
 func typeOf(env *Env, c Call, w *resp.Writer) {
-	if _, live := env.Shards.EngineOf(c.Key).Value(c.Key); live {
+	if _, _, live := env.Shards.EngineOf(c.Key).Measure(c.Key); live {
 		w.Simple("string")
 	} else {
 		w.Simple("none")
@@ -79,13 +93,13 @@ func inSeconds(millis int64) int64 { return millis/1000 + millis%1000/500 }
 // an expiry.
 func writeExpiry(env *Env, c Call, w *resp.Writer, of func(expiryMillis, nowMillis int64) int64) {
 	e := env.Shards.EngineOf(c.Key)
-	switch v, live := e.Value(c.Key); {
+	switch expiryMillis, _, live := e.Measure(c.Key); {
 	case !live:
 		w.Int(-2)
-	case v.ExpiryMillis == engine.NoExpiry:
+	case expiryMillis == engine.NoExpiry:
 		w.Int(-1)
 	default:
-		w.Int(of(v.ExpiryMillis, e.Now()/clock.NanosPerMilli))
+		w.Int(of(expiryMillis, e.Now()/clock.NanosPerMilli))
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 // This file has the commands on parts of a value. To them a missing key is an empty string.
 
 func strlen(env *Env, c Call, w *resp.Writer) {
-	v, _ := env.Shards.EngineOf(c.Key).Value(c.Key)
-	w.Int(int64(len(textOf(v, w))))
+	_, length, _ := env.Shards.EngineOf(c.Key).Measure(c.Key)
+	w.Int(int64(length))
 }
 
 // getRange answers GETRANGE key start end, and SUBSTR. Both ends are inclusive, and negative ones count from the end.
@@ -22,8 +22,11 @@ func getRange(env *Env, c Call, w *resp.Writer) {
 		w.Error(argv.ErrNotInteger.Error())
 		return
 	}
-	v, _ := env.Shards.EngineOf(c.Key).Value(c.Key)
-	value := v.AppendText(nil)
+	v, _ := env.Shards.EngineOf(c.Key).View(c.Key)
+	value := v.Bytes
+	if v.IsTAT() {
+		value = v.AppendText(nil)
+	}
 	if start < 0 && end < 0 && start > end {
 		value = nil // otherwise both could become 0
 	}
@@ -72,8 +75,7 @@ func (env *Env) overwrite(e *engine.Engine, c Call, old operand, offset int64, p
 		w.Error(errTooLong.Error())
 		return
 	}
-	text := make([]byte, max(len(old.text), int(offset)+len(part)))
-	copy(text, old.text)
+	text := append(old.text, make([]byte, max(0, int(offset)+len(part)-len(old.text)))...)
 	copy(text[offset:], part)
 	e.StoreString(c.Key, text, old.expiryMillis)
 	env.notify(notify.EventOfStrings, c.Command.Name, c.Key)

@@ -16,7 +16,8 @@ func get(env *Env, c Call, w *resp.Writer) {
 
 // writeKey replies with a key's value, or null.
 func writeKey(e *engine.Engine, c Call, key engine.Key, w *resp.Writer) {
-	v, live := c.read(e, key)
+	v, live := e.View(key)
+	c.noteRead(e, key, live)
 	writeValue(v, live, w)
 }
 
@@ -136,7 +137,8 @@ func getEX(env *Env, c Call, w *resp.Writer) {
 		return
 	}
 	e := env.Shards.EngineOf(c.Key)
-	v, live := c.read(e, c.Key)
+	v, live := e.Value(c.Key)
+	c.noteRead(e, c.Key, live)
 	if !live {
 		w.Null()
 		return
@@ -154,55 +156,50 @@ func getEX(env *Env, c Call, w *resp.Writer) {
 	writeValue(v, live, w)
 }
 
-// A pair is a key of MSET or MSETNX and its new value.
-type pair struct {
-	key   engine.Key
-	value newValue
+// checkPairs reads all words of MSET or MSETNX before any key is changed.
+func checkPairs(env *Env, c Call) error {
+	if len(c.Args)%2 == 0 {
+		return argv.ReplyError(resp.WrongArity(c.Command.Name))
+	}
+	for i := 2; i < len(c.Args); i += 2 {
+		if _, err := env.parseValue(c.Args[i]); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// parsePairs reads all words of MSET or MSETNX before any key is changed.
-func parsePairs(env *Env, c Call) (pairs []pair, err error) {
-	words := c.Args[1:]
-	if len(words)%2 != 0 {
-		return nil, argv.ReplyError(resp.WrongArity(c.Command.Name))
-	}
-	for i := 0; i < len(words); i += 2 {
-		v, err := env.parseValue(words[i+1])
-		if err != nil {
-			return nil, err
-		}
-		pairs = append(pairs, pair{env.Shards.Key(c.Key.DB, words[i]), v})
-	}
-	return pairs, nil
+// putPairs stores what checkPairs has accepted.
+func putPairs(env *Env, c Call) {
+	at := 0
+	env.eachKey(c, func(e *engine.Engine, key engine.Key) {
+		at += 2
+		v, _ := env.parseValue(c.Args[at])
+		env.put(e, key, v)
+	})
 }
 
 func mset(env *Env, c Call, w *resp.Writer) {
-	pairs, err := parsePairs(env, c)
-	if err != nil {
+	if err := checkPairs(env, c); err != nil {
 		w.Error(err.Error())
 		return
 	}
-	for _, p := range pairs {
-		env.put(env.Shards.EngineOf(p.key), p.key, p.value)
-	}
+	putPairs(env, c)
 	w.OK()
 }
 
 // msetNX answers MSETNX key value...: if any of the keys exists, none is changed.
 func msetNX(env *Env, c Call, w *resp.Writer) {
-	pairs, err := parsePairs(env, c)
-	if err != nil {
+	if err := checkPairs(env, c); err != nil {
 		w.Error(err.Error())
 		return
 	}
-	for _, p := range pairs {
-		if env.Shards.EngineOf(p.key).Live(p.key) {
-			w.Int(0)
-			return
-		}
+	exists := false
+	env.eachKey(c, func(e *engine.Engine, key engine.Key) { exists = exists || e.Live(key) })
+	if exists {
+		w.Int(0)
+		return
 	}
-	for _, p := range pairs {
-		env.put(env.Shards.EngineOf(p.key), p.key, p.value)
-	}
+	putPairs(env, c)
 	w.Int(1)
 }

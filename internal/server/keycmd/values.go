@@ -122,11 +122,11 @@ type operand struct {
 }
 
 // operandOf reads a key for a command that changes it. As in Redis, that is neither a hit nor a
-// miss. The text is valid until the reply is written or the engine returns another value.
+// miss. The text is a copy, and valid until the reply is written or the engine returns another value.
 func operandOf(e *engine.Engine, key engine.Key, w *resp.Writer) operand {
 	v, live := e.PeekValue(key)
 	if !live {
-		return operand{expiryMillis: engine.NoExpiry}
+		return operand{text: []byte{}, expiryMillis: engine.NoExpiry}
 	}
 	return operand{textOf(v, w), v.ExpiryMillis, true}
 }
@@ -150,12 +150,11 @@ func scratch(w *resp.Writer) []byte {
 	return w.Buf[len(w.Buf):]
 }
 
-// read returns a key's value. That is a use of the key, unless the client has set CLIENT NO-TOUCH.
-func (c Call) read(e *engine.Engine, key engine.Key) (v engine.Value, live bool) {
-	if c.NoTouch {
-		return e.Value(key)
+// noteRead counts a read as a use of the key, unless the client has set CLIENT NO-TOUCH.
+func (c Call) noteRead(e *engine.Engine, key engine.Key, live bool) {
+	if live && !c.NoTouch {
+		e.NoteUse(key)
 	}
-	return e.TouchValue(key)
 }
 
 // writeValue replies with a value, or with null.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"math/big"
+	"math/bits"
 	"strconv"
 	"strings"
 )
@@ -45,10 +46,36 @@ func Format(x *big.Float) []byte {
 	if x.MantExp(nil) < -mantissaBits { // spares math/big thousands of digits that are all cut off
 		return []byte("0")
 	}
-	text := bytes.TrimSuffix(bytes.TrimRight(x.Append(nil, 'f', decimals), "0"), []byte("."))
+	text := bytes.TrimSuffix(bytes.TrimRight(withDecimals(x), "0"), []byte("."))
 	if string(text) == "-0" {
 		return text[1:]
 	}
+	return text
+}
+
+// withDecimals is x.Append(nil, 'f', decimals), which takes a microsecond. The numbers that counters hold fit into two
+// words, one on each side of the point.
+func withDecimals(x *big.Float) []byte {
+	var mantissa big.Float
+	exponent := x.MantExp(&mantissa)
+	if exponent < 0 || exponent >= mantissaBits {
+		return x.Append(nil, 'f', decimals)
+	}
+	const one = 1e17 // in decimals
+	word, _ := mantissa.Abs(mantissa.SetMantExp(&mantissa, mantissaBits)).Uint64()
+	whole := word >> (mantissaBits - exponent)
+	fraction, rest := bits.Mul64(word<<exponent, one)
+	if roundsUp := rest > 1<<63 || rest == 1<<63 && fraction%2 == 1; roundsUp {
+		fraction++
+	}
+	text := make([]byte, 0, 48)
+	if x.Signbit() {
+		text = append(text, '-')
+	}
+	text = strconv.AppendUint(text, whole+fraction/one, 10)
+	point := len(text)
+	text = strconv.AppendUint(text, one+fraction%one, 10)
+	text[point] = '.' // in place of the one, which has kept the leading zeros
 	return text
 }
 
@@ -119,8 +146,8 @@ func parseExponent(text string) (exponent int, ok bool) {
 // scale sets x to mantissa · 10^exponent, rounded once. It returns false at once if that is far out
 // of range, which bounds the size of the power.
 func scale(x *big.Float, mantissa *big.Int, exponent int) bool {
-	bits := float64(mantissa.BitLen()) + float64(exponent)*math.Log2(10)
-	if bits > maxExponent+2 || bits < minExponent-2 {
+	length := float64(mantissa.BitLen()) + float64(exponent)*math.Log2(10)
+	if length > maxExponent+2 || length < minExponent-2 {
 		return false
 	}
 	power := new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(max(exponent, -exponent))), nil)
