@@ -48,7 +48,7 @@ func (c *cache) Has(sha []byte) bool {
 
 // compileAdmitted compiles a program for the first time, and forgets it if that fails.
 func (c *cache) compileAdmitted(p *Program) (*Program, error) {
-	_, code, err := build([]byte(p.body))
+	_, code, err := c.build([]byte(p.body))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	isCached := c.byName[p.name] == p // it may have been flushed meanwhile

@@ -8,7 +8,6 @@ import (
 
 func (r *Runtime) baseFunctions() map[string]lua.LGFunction {
 	return map[string]lua.LGFunction{
-		concatName:       r.concat,
 		"assert":         baseAssert,
 		"collectgarbage": collectGarbage,
 		"error":          r.error,
@@ -28,8 +27,8 @@ func (r *Runtime) baseFunctions() map[string]lua.LGFunction {
 		"rawset":       r.rawset,
 		"select":       baseSelect,
 		"setmetatable": r.setmetatable,
-		"tonumber":     baseToNumber,
-		"tostring":     baseToString,
+		"tonumber":     r.tonumber,
+		"tostring":     r.tostring,
 		"type":         func(L *lua.LState) int { L.Push(lua.LString(argAny(L, 1, "type").Type().String())); return 1 },
 		"unpack":       unpack,
 		"xpcall":       r.xpcall,
@@ -139,9 +138,6 @@ func (r *Runtime) rawset(L *lua.LState) int {
 func (r *Runtime) next(L *lua.LState, function string) int {
 	t := r.sandbox.real(argTable(L, 1, function))
 	key, v := nextField(t, L.Get(2))
-	for key != lua.LNil && isHidden(key) {
-		key, v = nextField(t, key)
-	}
 	if key == lua.LNil {
 		L.Push(lua.LNil)
 		return 1
@@ -149,12 +145,6 @@ func (r *Runtime) next(L *lua.LState, function string) int {
 	L.Push(key)
 	L.Push(v)
 	return 2
-}
-
-// isHidden tells the name of the function that .. becomes.
-func isHidden(key lua.LValue) bool {
-	name, ok := key.(lua.LString)
-	return ok && name == concatName
 }
 
 func (r *Runtime) pairs(L *lua.LState) int {
@@ -181,7 +171,7 @@ func ipairsStep(L *lua.LState) int {
 		L.Push(lua.LNil)
 		return 1
 	}
-	L.Push(i)
+	L.Push(numberValue(float64(i)))
 	L.Push(v)
 	return 2
 }
@@ -244,12 +234,11 @@ func baseSelect(L *lua.LState) int {
 	return int(n - i)
 }
 
-func baseToNumber(L *lua.LState) int {
+func (r *Runtime) tonumber(L *lua.LState) int {
 	base := optInt(L, 2, "tonumber", 10)
 	if base == 10 {
 		if n, ok := toNumber(argAny(L, 1, "tonumber")); ok {
-			L.Push(n)
-			return 1
+			return r.pushNumber(L, float64(n))
 		}
 		L.Push(lua.LNil)
 		return 1
@@ -262,8 +251,13 @@ func baseToNumber(L *lua.LState) int {
 	return 1
 }
 
-func baseToString(L *lua.LState) int {
+func (r *Runtime) tostring(L *lua.LState) int {
 	v := argAny(L, 1, "tostring")
+	if n, ok := v.(lua.LNumber); ok {
+		var memory [numberBytes]byte
+		L.Push(r.arena.text(appendNumber(memory[:0], float64(n), numberDigits)))
+		return 1
+	}
 	if handler := L.GetMetaField(v, "__tostring"); handler != lua.LNil {
 		L.Push(handler)
 		L.Push(v)

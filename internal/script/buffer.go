@@ -36,11 +36,25 @@ func (r *Runtime) roomier(length, n int) int {
 	return max(length+n, min(2*length, r.maxStringBytes), 64)
 }
 
-// pushText pushes a copy of out, the string that a function has built.
+// buffer returns an empty buffer for a string, with the memory of an earlier one if that is free.
+func (r *Runtime) buffer() (out []byte) {
+	out, r.spare = r.spare, nil
+	return out
+}
+
+// keepBuffer takes a buffer that is no longer used.
+func (r *Runtime) keepBuffer(out []byte) {
+	if cap(out) <= keptBytes {
+		r.spare = out[:0]
+	}
+}
+
+// pushText pushes a copy of out, the string that a function has built, and keeps the buffer.
 func (r *Runtime) pushText(L *lua.LState, out []byte) int {
 	r.bound(L, len(out))
 	r.guard.charge(L, len(out)/16)
 	r.guard.allocate(L, len(out))
-	L.Push(lua.LString(out))
+	L.Push(r.arena.text(out))
+	r.keepBuffer(out)
 	return 1
 }

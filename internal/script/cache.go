@@ -32,6 +32,8 @@ func (p *Program) SHA() string { return hex.EncodeToString(p.name[:]) }
 // cache holds the loaded scripts. There may be very many, as in Redis, so it keeps little more than the body of each. Code
 // is some 20 times as large: only that of the most recently used scripts is kept. Any goroutine may use it.
 type cache struct {
+	builtins *builtins // of the sandbox in which its code runs
+
 	mu        sync.Mutex
 	byName    map[[sha1.Size]byte]*Program
 	byBody    map[string]*Program // spares the hashing
@@ -63,7 +65,7 @@ func (c *cache) Load(body []byte) (*Program, error) {
 	if err := c.checkLength(body); err != nil {
 		return nil, err
 	}
-	flags, code, err := build(body)
+	flags, code, err := c.build(body)
 	if err != nil {
 		return nil, err
 	}
@@ -147,12 +149,12 @@ func (c *cache) loaded(body []byte) (p *Program, compiles bool) {
 }
 
 // build reads a script's flags and compiles it.
-func build(body []byte) (Flags, *lua.FunctionProto, error) {
+func (c *cache) build(body []byte) (Flags, *lua.FunctionProto, error) {
 	source, flags, err := parseShebang(body)
 	if err != nil {
 		return Flags{}, nil, err
 	}
-	code, err := compile(source, chunkName)
+	code, err := compile(source, chunkName, c.builtins)
 	if err != nil {
 		return Flags{}, nil, errors.New("ERR Error compiling script (new function): " + err.Error())
 	}
@@ -206,7 +208,7 @@ func (c *cache) codeOf(p *Program) *lua.FunctionProto {
 	if code := c.codeAtHand(p); code != nil {
 		return code
 	}
-	_, code, err := build([]byte(p.body))
+	_, code, err := c.build([]byte(p.body))
 	if err != nil {
 		panic("script: a script that compiled before no longer does: " + err.Error())
 	}

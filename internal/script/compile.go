@@ -15,7 +15,7 @@ import (
 const chunkName = "user_script"
 
 // compile turns a body into code, or says what is wrong with it in the words of Lua: "name:line: text".
-func compile(body []byte, name string) (proto *lua.FunctionProto, err error) {
+func compile(body []byte, name string, builtins *builtins) (proto *lua.FunctionProto, err error) {
 	if len(body) > MaxBodyBytes {
 		return nil, fmt.Errorf("%s:1: script is longer than %d bytes", name, MaxBodyBytes)
 	}
@@ -37,7 +37,7 @@ func compile(body []byte, name string) (proto *lua.FunctionProto, err error) {
 	if r.err != nil {
 		return nil, r.err
 	}
-	return generate(chunk, name), nil
+	return generate(chunk, name, builtins), nil
 }
 
 // parseSource makes a syntax tree. What is wrong before an escape sequence that is too large is told first, as in Lua.

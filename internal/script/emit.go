@@ -31,6 +31,7 @@ type codeError struct {
 // A funcState is a function whose code is being generated.
 type funcState struct {
 	proto     *lua.FunctionProto
+	builtins  *builtins
 	constants map[lua.LValue]int // their indexes in proto
 	line      int                // of the present statement, for errors
 	moves     int                // how many of the last instructions are moves

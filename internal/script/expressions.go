@@ -15,6 +15,10 @@ var arithmeticOpcodes = map[string]int{
 // written only when all of the expression is evaluated. The same registers are free afterwards.
 func (f *funcState) expression(e ast.Expr, to int) {
 	line, free := e.Line(), f.free
+	if v := f.builtin(e); v != nil {
+		f.emitBx(line, lua.OP_LOADK, to, f.constant(v))
+		return
+	}
 	switch e := e.(type) {
 	case *ast.NilExpr:
 		f.emit(line, lua.OP_LOADNIL, to, to, 0)
@@ -50,7 +54,7 @@ func (f *funcState) expression(e ast.Expr, to int) {
 		f.push(e.Expr)
 		f.callOperator(line, free, to)
 	case *ast.StringConcatOpExpr:
-		f.variable(line, concatName, f.reserve(1))
+		f.pushConstant(line, f.builtins.concat)
 		for operand := range concatOperands(e) {
 			f.push(*operand)
 		}
@@ -207,7 +211,9 @@ func (f *funcState) pushExactly(list []ast.Expr, n int) {
 // call leaves its results from the first free register on, and does not reserve them.
 func (f *funcState) call(e *ast.FuncCallExpr, op, results int) {
 	base := f.free
-	if e.Func != nil {
+	if unheard := f.builtins.unheard[f.builtin(e.Func)]; unheard != nil && results == 0 {
+		f.pushConstant(e.Line(), unheard)
+	} else if e.Func != nil {
 		f.push(e.Func)
 	} else {
 		receiver := f.register(e.Receiver)
@@ -226,9 +232,8 @@ func (f *funcState) call(e *ast.FuncCallExpr, op, results int) {
 // pushTable evaluates a constructor. Fields with a key are set at once. The others gather in
 // registers and are set in batches of lua.FieldsPerFlush.
 func (f *funcState) pushTable(e *ast.TableExpr) int {
-	table, start := f.reserve(1), f.here()
-	f.emit(e.Line(), lua.OP_NEWTABLE, table, 0, 0)
-	elements, keyed, batches := 0, 0, 0
+	table := f.pushEmptyTable(e)
+	elements, batches := 0, 0
 	flush := func(n int) { // 0: up to the top of the stack
 		if batches++; batches <= maxOperand {
 			f.emit(e.Line(), lua.OP_SETLIST, table, n, batches)
@@ -243,7 +248,6 @@ func (f *funcState) pushTable(e *ast.TableExpr) int {
 		case field.Key != nil:
 			f.emit(field.Key.Line(), setOpcode(field.Key), table, f.operand(field.Key), f.operand(field.Value))
 			f.free = free
-			keyed++
 		case i == len(e.Fields)-1 && isMultiple(field.Value):
 			f.pushMultiple(field.Value, lua.MultRet)
 			flush(0)
@@ -257,6 +261,25 @@ func (f *funcState) pushTable(e *ast.TableExpr) int {
 	if pending := f.free - table - 1; pending > 0 {
 		flush(pending)
 	}
-	f.proto.Code[start] |= uint32(min(keyed, maxOperand)<<9 | min(elements, maxOperand)) // capacities
 	return table
+}
+
+// pushEmptyTable begins a constructor. The machine makes a plain list sooner than a call could lend one.
+func (f *funcState) pushEmptyTable(e *ast.TableExpr) int {
+	keyed := 0
+	for _, field := range e.Fields {
+		if field.Key != nil {
+			keyed++
+		}
+	}
+	table := f.free
+	if isList := keyed == 0 && len(e.Fields) > 0; isList {
+		f.emit(e.Line(), lua.OP_NEWTABLE, table, min(len(e.Fields), maxOperand), 0)
+	} else {
+		f.pushConstant(e.Line(), f.builtins.newTable)
+		f.pushConstant(e.Line(), lua.LNumber(min(keyed, maxOperand)+1))
+		f.callOperator(e.Line(), table, table)
+	}
+	f.free = table
+	return f.reserve(1)
 }

@@ -20,7 +20,7 @@ type directive struct {
 
 func (r *Runtime) format(L *lua.LState) int {
 	template := argString(L, 1, "format")
-	var out []byte
+	out := r.buffer()
 	argument := 1
 	for i := 0; i < len(template); i++ {
 		out = r.room(L, out, 1)

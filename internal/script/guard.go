@@ -19,6 +19,10 @@ const (
 	maxInstructions = 512
 	// unseenBytes is what a script may take before the first look. Most scripts are short and need none.
 	unseenBytes = 64 << 20
+	// A run is brief, and needs no look, while it is younger than briefTime and has asked for less than briefBytes. An
+	// instruction writes to all the memory that it takes, which in that time is less than 10 MB on any machine.
+	briefTime  = 100 * time.Microsecond
+	briefBytes = 1 << 20
 	// debtBytes is the growth after which memory is given back to the system.
 	debtBytes = 64 << 20
 	// largeStackBytes is more than goroutines take that run no deep recursion.
@@ -39,7 +43,7 @@ const (
 )
 
 // A yielder does something else for a moment: see Host.
-type yielder interface{ Yield() }
+type yielder interface{ Yield() (ran time.Duration) }
 
 // guard decides before each instruction whether the script goes on. To the Lua machine it is a context.
 //
@@ -57,6 +61,8 @@ type guard struct {
 	done       chan struct{} // nil: go on; closed: stop
 	reason     error         // why to stop
 	credit     int64         // bytes, until the next look
+	asked      int64         // bytes, by the library functions of this run
+	lender     *lender       // must not keep alive what the script has let go
 	maxBytes   int64         // by which the process may grow before it is collected
 	spareBytes int64         // that must be free after that
 	before     int64         // mappedBytes at the first look
@@ -88,9 +94,11 @@ func (g *guard) begin(host yielder) {
 	if g.debts.Load() == 0 {
 		g.limit = 0
 	}
-	g.done, g.reason, g.credit = nil, nil, min(unseenBytes, g.maxBytes/8)
+	g.done, g.reason, g.credit, g.asked = nil, nil, g.unseenCredit(), 0
 	g.state.Store(running)
 }
+
+func (g *guard) unseenCredit() int64 { return min(unseenBytes, g.maxBytes/8) }
 
 // end ends a run, which from then on nothing can kill. A caller that was told that the script was killed is right: it fails,
 // even if it had reached its last instruction by then.
@@ -186,6 +194,7 @@ func (g *guard) allocate(L *lua.LState, bytes int) {
 
 // fits is allocate for code outside of Lua functions. It tells whether there is enough memory.
 func (g *guard) fits(bytes int) bool {
+	g.asked += int64(bytes)
 	if g.credit -= int64(bytes); g.credit < 0 || g.state.Load() == killed {
 		g.look(int64(bytes))
 	}
@@ -203,11 +212,16 @@ func (g *guard) look(bytes int64) {
 	if g.done != nil {
 		return
 	}
+	ran := briefTime
 	if g.host != nil { // the reply of a run that has ended is still weighed
-		g.host.Yield()
+		ran = g.host.Yield()
 	}
 	if g.state.Load() == killed {
 		g.stop(errKilled)
+		return
+	}
+	if isBrief := g.limit == 0 && ran < briefTime && g.asked < briefBytes; isBrief {
+		g.credit = g.unseenCredit()
 		return
 	}
 	mapped := g.mappedBytes()
@@ -217,6 +231,7 @@ func (g *guard) look(bytes int64) {
 	if mapped+bytes > g.limit {
 		// Much of it may be garbage: collect, and see what is left. Unless that leaves something to spare the script ends here,
 		// for it would be collected for again at once.
+		*g.lender = lender{}
 		debug.FreeOSMemory()
 		if mapped = g.mappedBytes(); mapped+bytes > g.limit-g.spareBytes {
 			g.stop(errMemory)

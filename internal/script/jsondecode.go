@@ -78,7 +78,7 @@ func (d *jsonDecoder) value(t jsonToken, depth int) lua.LValue {
 }
 
 func (d *jsonDecoder) object(depth int) lua.LValue {
-	table := d.L.CreateTable(0, 0)
+	table := d.r.sandbox.table(0, 1)
 	t := d.next()
 	if t.kind == jsonObjectEnd {
 		return table
@@ -113,7 +113,7 @@ func (d *jsonDecoder) markedArray(depth int) lua.LValue {
 }
 
 func (d *jsonDecoder) array(depth int) *lua.LTable {
-	table := d.L.CreateTable(0, 0)
+	table := d.r.sandbox.table(0, 0)
 	t := d.next()
 	if t.kind == jsonArrayEnd {
 		return table
@@ -131,8 +131,14 @@ func (d *jsonDecoder) array(depth int) *lua.LTable {
 	}
 }
 
+var jsonPunctuation = [256]jsonKind{
+	'{': jsonObjectBegin, '}': jsonObjectEnd, '[': jsonArrayBegin, ']': jsonArrayEnd, ':': jsonColon, ',': jsonComma,
+}
+
+func isJSONSpace(c byte) bool { return c == ' ' || c == '\t' || c == '\n' || c == '\r' }
+
 func (d *jsonDecoder) next() jsonToken {
-	for d.at < len(d.in) && strings.IndexByte(" \t\n\r", d.in[d.at]) >= 0 {
+	for d.at < len(d.in) && isJSONSpace(d.in[d.at]) {
 		d.at++
 	}
 	d.r.guard.charge(d.L, 16)
@@ -142,9 +148,8 @@ func (d *jsonDecoder) next() jsonToken {
 		return t
 	}
 	switch c := d.in[d.at]; {
-	case strings.IndexByte("{}[]:,", c) >= 0:
-		t.kind = map[byte]jsonKind{'{': jsonObjectBegin, '}': jsonObjectEnd, '[': jsonArrayBegin, ']': jsonArrayEnd,
-			':': jsonColon, ',': jsonComma}[c]
+	case jsonPunctuation[c] != "":
+		t.kind = jsonPunctuation[c]
 		d.at++
 	case c == '"':
 		d.text(&t)
@@ -191,7 +196,7 @@ func (d *jsonDecoder) number(t *jsonToken) {
 	if !ok {
 		return
 	}
-	t.kind, t.value = jsonNumber, n
+	t.kind, t.value = jsonNumber, d.r.arena.number(float64(n))
 	d.at += length
 }
 
@@ -207,8 +212,8 @@ func isInvalidNumber(s string) bool {
 // numberLength is how much of s C's strtod reads.
 func numberLength(s string) int {
 	i := 0
-	skip := func(set string) (n int) {
-		for i < len(s) && strings.IndexByte(set, s[i]) >= 0 {
+	skip := func(isDigit func(c byte) bool) (n int) {
+		for i < len(s) && isDigit(s[i]) {
 			i++
 			n++
 		}
@@ -217,29 +222,30 @@ func numberLength(s string) int {
 	if s[0] == '-' || s[0] == '+' {
 		i++
 	}
-	lower := strings.ToLower(s[i:min(len(s), i+8)])
-	for _, word := range []string{"infinity", "inf", "nan"} {
-		if strings.HasPrefix(lower, word) {
+	begins := func(word string) bool {
+		return len(s)-i >= len(word) && s[i]|0x20 == word[0] && strings.EqualFold(s[i:i+len(word)], word)
+	}
+	for _, word := range [...]string{"infinity", "inf", "nan"} {
+		if begins(word) {
 			return i + len(word)
 		}
 	}
-	if strings.HasPrefix(lower, "0x") {
+	if begins("0x") {
 		i += 2
-		skip("0123456789abcdefABCDEF")
+		skip(isHexDigit)
 		return i
 	}
-	const decimal = "0123456789"
-	skip(decimal)
+	skip(isDigit)
 	if i < len(s) && s[i] == '.' {
 		i++
-		skip(decimal)
+		skip(isDigit)
 	}
 	if end := i; i < len(s) && (s[i] == 'e' || s[i] == 'E') {
 		i++
 		if i < len(s) && (s[i] == '+' || s[i] == '-') {
 			i++
 		}
-		if skip(decimal) == 0 {
+		if skip(isDigit) == 0 {
 			return end
 		}
 	}
@@ -247,7 +253,7 @@ func numberLength(s string) int {
 }
 
 func (d *jsonDecoder) text(t *jsonToken) {
-	var out []byte
+	out := d.r.buffer()
 	for i := d.at + 1; i < len(d.in); {
 		out = d.r.room(d.L, out, utf8.UTFMax)
 		switch c := d.in[i]; c {
@@ -255,7 +261,8 @@ func (d *jsonDecoder) text(t *jsonToken) {
 			d.r.guard.allocate(d.L, len(out))
 			d.r.guard.charge(d.L, i-d.at)
 			d.at = i + 1
-			t.kind, t.value = jsonString, lua.LString(out)
+			t.kind, t.value = jsonString, d.r.arena.text(out)
+			d.r.keepBuffer(out)
 			return
 		case 0:
 			t.kind, t.at = "unexpected end of string", i

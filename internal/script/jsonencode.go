@@ -18,7 +18,7 @@ func (r *Runtime) jsonEncode(L *lua.LState) int {
 	if L.GetTop() != 1 {
 		argError(L, 1, "encode", "expected 1 argument")
 	}
-	e := jsonEncoder{r: r, L: L}
+	e := jsonEncoder{r: r, L: L, out: r.buffer()}
 	e.value(L.Get(1), 0)
 	return r.pushText(L, e.out)
 }
@@ -68,6 +68,9 @@ func (e *jsonEncoder) isMarkedArray(t *lua.LTable) bool {
 
 // arrayLength is the largest key of a table whose keys are all positive integers, else 0.
 func (e *jsonEncoder) arrayLength(v lua.LValue, t *lua.LTable) int {
+	if len(partsOf(t).strdict) > 0 {
+		return 0
+	}
 	largest, count, isArray := 0.0, 0, true
 	t.ForEach(func(key, _ lua.LValue) {
 		n, ok := key.(lua.LNumber)

@@ -134,10 +134,11 @@ type yieldingHost struct {
 	began time.Time
 }
 
-func (h *yieldingHost) Yield() {
+func (h *yieldingHost) Yield() time.Duration {
 	if time.Since(h.began) > 20*time.Millisecond {
 		h.r.Kill()
 	}
+	return time.Since(h.began)
 }
 
 // TestYield: whatever a script is doing, its host gets to do something else now and then, and can kill it from there.

@@ -2,7 +2,7 @@ package script
 
 import lua "github.com/yuin/gopher-lua"
 
-func newSandbox(r *Runtime) *sandbox {
+func newState(g *guard) *lua.LState {
 	L := lua.NewState(lua.Options{
 		SkipOpenLibs:     true,
 		CallStackSize:    maxCalls,
@@ -11,8 +11,14 @@ func newSandbox(r *Runtime) *sandbox {
 		RegistryGrowStep: 8192,
 	})
 	L.Options.CallStackSize, L.Options.RegistrySize = maxCoroutineCalls, 256 // for coroutines
-	L.SetContext(r.guard)
-	s := &sandbox{L: L, globals: L.NewTable(), content: map[*lua.LTable]*lua.LTable{}, null: L.NewUserData()}
+	L.SetContext(g)
+	return L
+}
+
+func newSandbox(r *Runtime) *sandbox {
+	L := newState(r.guard)
+	s := &sandbox{L: L, null: L.NewUserData()}
+	s.globals, s.content = L.NewTable(), map[*lua.LTable]*lua.LTable{}
 	s.refuse = L.NewFunction(func(L *lua.LState) int {
 		raise(L, "Attempt to modify a readonly table")
 		return 0
@@ -21,7 +27,7 @@ func newSandbox(r *Runtime) *sandbox {
 	s.env = s.freeze(s.globals)
 	L.Env = s.env
 	s.main = &lua.LFunction{Env: s.globals} // see refuseGlobal
-	s.keys.name, s.argv.name = "KEYS", "ARGV"
+	s.concat, s.newTable, s.unheard = L.NewFunction(r.concat), L.NewFunction(s.lendTable), map[lua.LValue]*lua.LFunction{}
 
 	missing := L.NewTable()
 	missing.RawSetString("__index", L.NewFunction(func(L *lua.LState) int {
@@ -42,13 +48,16 @@ func newSandbox(r *Runtime) *sandbox {
 	s.library("table", r.tableFunctions(), nil)
 	s.library("math", r.mathFunctions(), mathConstants)
 	s.library("coroutine", r.coroutineFunctions(), map[string]lua.LValue{"yield": L.NewFunctionFromProto(yieldCode)})
-	s.library("redis", r.redisFunctions(), redisConstants)
+	redis := s.library("redis", r.redisFunctions(), redisConstants)
 	// Valkey's fields are only under its own name, so that a script which looks for them in redis
 	// does not take this server for a Valkey.
 	server := s.library("server", r.redisFunctions(), redisConstants)
 	server.RawSetString("SERVER_NAME", lua.LString("cellserver"))
 	server.RawSetString("VALKEY_VERSION", redisConstants["REDIS_VERSION"])
 	server.RawSetString("VALKEY_VERSION_NUM", redisConstants["REDIS_VERSION_NUM"])
+	for _, library := range []*lua.LTable{redis, server} {
+		s.unheard[library.RawGetString("call")] = L.NewFunction(r.callUnheard)
+	}
 	s.library("os", map[string]lua.LGFunction{"clock": r.osClock}, nil)
 	s.library("bit", bitFunctions, nil)
 	s.library("struct", r.structFunctions(), nil)
@@ -58,6 +67,9 @@ func newSandbox(r *Runtime) *sandbox {
 	jsonArray := L.NewTable()
 	jsonArray.RawSetString(jsonArrayMark, lua.LTrue)
 	s.jsonArray = s.freeze(jsonArray)
+	s.keys, s.argv = L.CreateTable(0, 0), L.CreateTable(0, 0)
+	s.set("KEYS", s.keys)
+	s.set("ARGV", s.argv)
 	return s
 }
 
@@ -67,8 +79,8 @@ func newSandbox(r *Runtime) *sandbox {
 func (s *sandbox) setBasicMetatables(stringLibrary *lua.LTable) {
 	visible := s.L.NewTable()
 	visible.RawSetString("__index", s.globals.RawGetString("string"))
-	s.strings = s.freeze(visible)
-	for _, v := range []lua.LValue{lua.LNil, lua.LTrue, lua.LNumber(0), lua.LString(""), s.L.NewFunction(nil), s.null, s.L} {
+	s.strings, s.basic = s.freeze(visible), map[lua.LValue]*lua.LTable{}
+	for _, v := range []lua.LValue{lua.LNil, lua.LTrue, lua.LNumber(0), lua.LString(""), s.L.NewFunction(nil), s.null, new(lua.LState)} {
 		meta := s.L.NewTable()
 		s.setFunctions(meta, arithmeticEvents)
 		if v.Type() == lua.LTString {
@@ -80,5 +92,6 @@ func (s *sandbox) setBasicMetatables(stringLibrary *lua.LTable) {
 			s.setFunctions(meta, callEvent)
 		}
 		s.L.SetMetatable(v, meta)
+		s.basic[v] = meta
 	}
 }

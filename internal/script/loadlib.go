@@ -44,7 +44,7 @@ func (r *Runtime) load(L *lua.LState) int {
 func (r *Runtime) loadChunk(L *lua.LState, code, title string) int {
 	r.guard.charge(L, 100*len(code))
 	r.guard.allocate(L, compileFactor*min(len(code), MaxBodyBytes)+len(code))
-	proto, err := compile([]byte(code), title)
+	proto, err := compile([]byte(code), title, r.builtins)
 	if err != nil {
 		L.Push(lua.LNil)
 		L.Push(lua.LString(err.Error()))

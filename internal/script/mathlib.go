@@ -14,8 +14,8 @@ func (r *Runtime) mathFunctions() map[string]lua.LGFunction {
 		"ldexp": func(L *lua.LState) int {
 			return pushNumber(L, math.Ldexp(argNumber(L, 1, "ldexp"), int(argInt(L, 2, "ldexp"))))
 		},
-		"max":        func(L *lua.LState) int { return extreme(L, "max", func(a, b float64) bool { return a > b }) },
-		"min":        func(L *lua.LState) int { return extreme(L, "min", func(a, b float64) bool { return a < b }) },
+		"max":        func(L *lua.LState) int { return r.extreme(L, "max", func(a, b float64) bool { return a > b }) },
+		"min":        func(L *lua.LState) int { return r.extreme(L, "min", func(a, b float64) bool { return a < b }) },
 		"modf":       mathModf,
 		"random":     r.mathRandom,
 		"randomseed": func(L *lua.LState) int { r.random = seeded(uint32(argInt(L, 1, "randomseed"))); return 0 },
@@ -27,7 +27,7 @@ func (r *Runtime) mathFunctions() map[string]lua.LGFunction {
 		"deg": func(x float64) float64 { return x / (math.Pi / 180) },
 		"rad": func(x float64) float64 { return x * (math.Pi / 180) },
 	} {
-		functions[name] = func(L *lua.LState) int { return pushNumber(L, f(argNumber(L, 1, name))) }
+		functions[name] = func(L *lua.LState) int { return r.pushNumber(L, f(argNumber(L, 1, name))) }
 	}
 	for name, f := range map[string]func(a, b float64) float64{
 		"atan2": math.Atan2, "fmod": math.Mod, "mod": math.Mod, "pow": math.Pow,
@@ -38,18 +38,24 @@ func (r *Runtime) mathFunctions() map[string]lua.LGFunction {
 }
 
 func pushNumber(L *lua.LState, f float64) int {
-	L.Push(lua.LNumber(f))
+	L.Push(numberValue(f))
 	return 1
 }
 
-func extreme(L *lua.LState, name string, better func(a, b float64) bool) int {
+// pushNumber is the function of that name with the run's arena.
+func (r *Runtime) pushNumber(L *lua.LState, f float64) int {
+	L.Push(r.arena.number(f))
+	return 1
+}
+
+func (r *Runtime) extreme(L *lua.LState, name string, better func(a, b float64) bool) int {
 	best := argNumber(L, 1, name)
 	for i := 2; i <= L.GetTop(); i++ {
 		if n := argNumber(L, i, name); better(n, best) {
 			best = n
 		}
 	}
-	return pushNumber(L, best)
+	return r.pushNumber(L, best)
 }
 
 func mathFrexp(L *lua.LState) int {

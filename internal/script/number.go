@@ -59,6 +59,9 @@ func numberText(n lua.LNumber) string {
 
 // parseNumber is Lua's conversion of a string: C's strtod, the whole string but for white space around it.
 func parseNumber(s string) (lua.LNumber, bool) {
+	if n, ok := parseDecimal(s); ok {
+		return lua.LNumber(n), true
+	}
 	s = strings.Trim(s, " \t\n\v\f\r")
 	if s == "" || len(s) > maxNumberBytes || strings.ContainsRune(s, '_') {
 		return 0, false
@@ -73,6 +76,32 @@ func parseNumber(s string) (lua.LNumber, bool) {
 	}
 	return lua.LNumber(f), true
 }
+
+// parseDecimal reads digits with at most one point, if they are few. It returns false for any other text.
+func parseDecimal(s string) (n float64, ok bool) {
+	const exactDigits = 15 // a float64 holds these and their power of ten exactly, so the division rounds once
+	var digits uint64
+	point := len(s) - 1
+	for i := range len(s) {
+		switch c := s[i]; {
+		case isDigit(c):
+			digits = digits*10 + uint64(c-'0')
+		case c == '.' && point == len(s)-1 && i < point:
+			point = i
+		default:
+			return 0, false
+		}
+	}
+	if len(s) > exactDigits || s == "" {
+		n, err := strconv.ParseFloat(s, 64)
+		return n, err == nil && len(s) <= maxNumberBytes
+	}
+	return float64(digits) / math.Pow10(len(s)-1-point), true
+}
+
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }
+
+func isHexDigit(c byte) bool { return isDigit(c) || 'a' <= c|0x20 && c|0x20 <= 'f' }
 
 func isRangeError(err error) bool {
 	e, ok := err.(*strconv.NumError)

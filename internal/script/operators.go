@@ -8,10 +8,7 @@ import (
 
 // This file has the functions that code calls where the machine's instruction differs from Lua's.
 
-// concatName is the global that holds concat, which needs its Runtime. No script can write the name.
-const concatName = "\x00concat"
-
-// The other functions are constants of the code. All states share them, and no script sees them.
+// These functions are constants of the code, which no script sees. So is concat, which needs its Runtime: see builtins.
 var (
 	lengthFunction    = &lua.LFunction{IsG: true, GFunction: length}
 	moduloFunction    = &lua.LFunction{IsG: true, GFunction: modulo}
@@ -33,7 +30,7 @@ func (r *Runtime) concat(L *lua.LState) int {
 		}
 	}
 	r.bound(L, total-n*numberBytes) // the digits of numbers are not known yet
-	buffer := r.room(L, r.joined[:0], total)
+	buffer := r.room(L, r.buffer(), total)
 	for i := 1; i <= n; i++ {
 		switch v := L.Get(i).(type) {
 		case lua.LString:
@@ -41,9 +38,6 @@ func (r *Runtime) concat(L *lua.LState) int {
 		case lua.LNumber:
 			buffer = appendNumber(buffer, float64(v), numberDigits)
 		}
-	}
-	if cap(buffer) <= keptBytes {
-		r.joined = buffer
 	}
 	r.guard.charge(L, len(buffer))
 	return r.pushText(L, buffer)
@@ -107,14 +101,6 @@ func modulo(L *lua.LState) int {
 // subtraction, so that all processors give the same result.
 func remainder(a, b float64) float64 { return a - float64(math.Floor(a/b)*b) }
 
-// numberValue saves the allocation for a small integer. It does not take -0 for one.
-func numberValue(f float64) lua.LValue {
-	if f <= maxSmallInteger && !math.Signbit(f) && f == math.Trunc(f) {
-		return integer(int64(f))
-	}
-	return lua.LNumber(f)
-}
-
 // forBounds converts the initial value, the limit and the step of a for loop: the machine takes no
 // strings for them.
 func forBounds(L *lua.LState) int {
@@ -136,9 +122,9 @@ func forBounds(L *lua.LState) int {
 func length(L *lua.LState) int {
 	switch v := L.Get(1).(type) {
 	case lua.LString:
-		L.Push(lua.LNumber(len(v)))
+		L.Push(numberValue(float64(len(v))))
 	case *lua.LTable:
-		L.Push(lua.LNumber(tableLength(v)))
+		L.Push(numberValue(float64(tableLength(v))))
 	default:
 		raise(L, "attempt to get length of a %s value", v.Type())
 	}

@@ -74,7 +74,7 @@ func (h proxyHost) Call(words [][]byte, version int) []byte {
 	return c.do(command...)
 }
 
-func (h proxyHost) Yield() {}
+func (h proxyHost) Yield() time.Duration { return time.Hour }
 
 func (h proxyHost) Uptime() time.Duration { return 0 }
 

@@ -46,18 +46,34 @@ const (
 
 // call is redis.call, which raises the error of a command, and redis.pcall, which returns it.
 func (r *Runtime) call(L *lua.LState, raises bool) int {
-	words, problem := r.takeWords(L)
-	if problem != "" {
+	reply, problem := r.command(L)
+	if reply == nil {
 		return failed(L, problem, raises)
-	}
-	reply := r.host.Call(words, r.version)
-	if len(reply) > 0 && reply[0] == '-' {
-		line, _, _ := strings.Cut(string(reply[1:]), "\r\n")
-		return failed(L, line, raises)
 	}
 	p := replyParser{r: r, L: L, guard: r.guard, in: reply}
 	L.Push(p.value())
 	return 1
+}
+
+// callUnheard is redis.call as a statement, where nobody needs the reply as a Lua value.
+func (r *Runtime) callUnheard(L *lua.LState) int {
+	if reply, problem := r.command(L); reply == nil {
+		return failed(L, problem, true)
+	}
+	return 0
+}
+
+// command runs the arguments of a Lua function as a command. It returns the reply, or nil and an error.
+func (r *Runtime) command(L *lua.LState) (reply []byte, problem string) {
+	words, problem := r.takeWords(L)
+	if problem != "" {
+		return nil, problem
+	}
+	if reply = r.host.Call(words, r.version); reply[0] == '-' {
+		problem, _, _ = strings.Cut(string(reply[1:]), "\r\n")
+		return nil, problem
+	}
+	return reply, ""
 }
 
 // takeWords reads the arguments of a Lua function as a command. They are in memory that the next call reuses.
@@ -172,8 +188,8 @@ func (r *Runtime) log(L *lua.LState) int {
 		}
 	}
 	r.bound(L, total)
-	r.guard.allocate(L, 3*total) // and the log's line
-	r.host.Log(int(level), strings.Join(words, " "))
+	r.guard.allocate(L, 3*total)                                    // and the log's line
+	r.host.Log(int(level), strings.Clone(strings.Join(words, " "))) // one word may be in the arena
 	return 0
 }
 

@@ -2,7 +2,6 @@ package script
 
 import (
 	"bytes"
-	"strconv"
 
 	lua "github.com/yuin/gopher-lua"
 
@@ -35,11 +34,11 @@ func (p *replyParser) line() []byte {
 }
 
 func (p *replyParser) length(line []byte) int {
-	n, err := strconv.Atoi(string(line))
-	if err != nil {
+	n, ok := resp.ParseInt(line)
+	if !ok {
 		panic("script: the host's reply has a bad length")
 	}
-	return n
+	return int(n)
 }
 
 func (p *replyParser) bytes(n int) []byte {
@@ -57,7 +56,7 @@ func (p *replyParser) value() lua.LValue {
 	p.guard.allocate(p.L, valueBytes+len(rest))
 	switch kind {
 	case '+':
-		return p.table("ok", lua.LString(rest))
+		return p.table("ok", p.r.arena.text(rest))
 	case '-':
 		return p.table("err", lua.LString(rest))
 	case ':':
@@ -65,14 +64,14 @@ func (p *replyParser) value() lua.LValue {
 		if !ok {
 			panic("script: the host's reply has a bad integer")
 		}
-		return integer(n)
+		return p.r.arena.number(float64(n))
 	case '$':
 		n := p.length(rest)
 		if n < 0 {
 			return lua.LFalse
 		}
 		p.guard.allocate(p.L, n)
-		return lua.LString(p.bytes(n))
+		return p.r.arena.text(p.bytes(n))
 	case '*', '>':
 		return p.array(p.length(rest))
 	case '_':
@@ -119,7 +118,7 @@ func (p *replyParser) set(t *lua.LTable, key, value lua.LValue) {
 
 func (p *replyParser) table(field string, v lua.LValue) lua.LValue {
 	p.guard.allocate(p.L, tableBytes)
-	t := p.L.CreateTable(0, 1)
+	t := p.r.sandbox.table(0, 1)
 	t.RawSetString(field, v)
 	return t
 }
@@ -129,7 +128,7 @@ func (p *replyParser) array(n int) lua.LValue {
 		return lua.LFalse
 	}
 	p.guard.allocate(p.L, 16*n)
-	t := p.r.sandbox.list(n)
+	t := p.r.sandbox.table(n, 0)
 	for i := range n {
 		p.r.add(p.L, t, i+1, p.value())
 	}

@@ -1,81 +1,86 @@
 package script
 
 import (
+	"unsafe"
+
 	lua "github.com/yuin/gopher-lua"
 )
 
-// This file has what one run after the other uses: most scripts are so short that making it anew was a third of the work. A run
-// can't tell. Texts and numbers never change, and a lent table is as good as new: nothing outlives a run that could still use it.
+// This file has the tables that one run after the other uses. A new table with a named field takes five allocations,
+// and as long as 30 instructions. A run can't tell a lent table from a new one, and nothing outlives a run that
+// could still use it.
 
 const (
-	// lentElements is the length of the lists that are lent; an answer of CL.THROTTLE has five elements.
-	lentElements = 8
-	// maxLent is the number of tables that a run is lent: KEYS, ARGV and the first replies.
+	// maxLent is the number of tables that a run is lent.
 	maxLent = 16
-	// keptTextBytes is the longest word of a call whose text is kept for the next call.
-	keptTextBytes = 64
-	// maxSmallInteger is the largest integer whose value is made once and for all. The smallest is -1.
-	maxSmallInteger = 1000
+	// keptElements is the longest array that a table keeps for the next run: the machine makes none shorter than 32.
+	keptElements = 32
+	// keptFields is the most named fields whose memory a table keeps: a Go map is quick to clear up to this size.
+	keptFields = 8
 )
 
-// A lentTable is a short list that each run gets empty.
-type lentTable struct {
-	table *lua.LTable
-	blank lua.LTable // what the table was when it was new: empty, with an array for lentElements
+// tableParts is lua.LTable with the fields that it does not export. TestTableParts compares the two.
+type tableParts struct {
+	Metatable lua.LValue
+	array     []lua.LValue
+	dict      map[lua.LValue]lua.LValue
+	strdict   map[string]lua.LValue
+	keys      []lua.LValue // of both maps, in the order of next
+	k2i       map[lua.LValue]int
 }
 
-// list returns an empty table for n elements.
-func (s *sandbox) list(n int) *lua.LTable {
-	if n > lentElements || s.lent == maxLent {
-		return s.L.CreateTable(n, 0)
+func partsOf(t *lua.LTable) *tableParts { return (*tableParts)(unsafe.Pointer(t)) }
+
+// empty makes a table as good as new, and keeps its memory if that is little.
+func (t *tableParts) empty() {
+	if cap(t.array) > keptElements || len(t.keys) > keptFields || t.dict != nil {
+		*t = tableParts{}
 	}
-	if s.lent == len(s.tables) {
-		t := s.L.CreateTable(lentElements, 0)
-		s.tables = append(s.tables, lentTable{t, *t})
+	if len(t.keys) > 0 {
+		clear(t.strdict)
+		clear(t.k2i)
+		clear(t.keys)
 	}
-	s.lent++
-	return s.tables[s.lent-1].table
+	clear(t.array[:cap(t.array)]) // table.remove leaves values behind the end
+	t.Metatable, t.array, t.keys = lua.LNil, t.array[:0], t.keys[:0]
 }
 
-// takeBack makes the lent tables as good as new, and lets go of what was in them.
-func (s *sandbox) takeBack() {
-	for i := range s.tables[:s.lent] {
-		t := &s.tables[i]
-		*t.table = t.blank
-		t.table.RawSetInt(lentElements, lua.LNil) // which sets all elements before it to nil too
-		*t.table = t.blank
+// reserve makes room in an empty table. The machine would make it for 32 elements or fields, when it needs one.
+func (t *tableParts) reserve(elements, fields int) {
+	if cap(t.array) < elements {
+		t.array = make([]lua.LValue, 0, elements)
 	}
-	s.lent = 0
+	if t.strdict == nil && fields > 0 {
+		t.strdict = make(map[string]lua.LValue, fields)
+	}
 }
 
-// A callWords is KEYS or ARGV.
-type callWords struct {
-	name  string
-	table *lua.LTable              // the global variable
-	texts [lentElements]lua.LValue // of the last call, whose limit was probably the same
+// A lender has the tables that runs are lent.
+type lender struct {
+	tables [maxLent]*lua.LTable // nil: not made yet
+	lent   int                  // so many of them, in this run
 }
 
-// text returns the i-th word as a string.
-func (w *callWords) text(i int, word []byte) lua.LValue {
-	if i >= len(w.texts) || len(word) > keptTextBytes {
-		return lua.LString(word)
+// table returns an empty table with room for some elements and named fields.
+func (l *lender) table(elements, fields int) *lua.LTable {
+	var t *lua.LTable
+	if l.lent < maxLent {
+		if l.tables[l.lent] == nil {
+			l.tables[l.lent] = &lua.LTable{Metatable: lua.LNil}
+		}
+		t = l.tables[l.lent]
+		l.lent++
+	} else {
+		t = &lua.LTable{Metatable: lua.LNil}
 	}
-	if text, ok := w.texts[i].(lua.LString); !ok || string(text) != string(word) {
-		w.texts[i] = lua.LString(word)
-	}
-	return w.texts[i]
+	partsOf(t).reserve(elements, fields)
+	return t
 }
 
-var smallIntegers = func() (values [maxSmallInteger + 2]lua.LValue) {
-	for i := range values {
-		values[i] = lua.LNumber(i - 1)
+// takeBack ends a run's use of the tables, and lets go of what was in them.
+func (l *lender) takeBack() {
+	for _, t := range l.tables[:l.lent] {
+		partsOf(t).empty()
 	}
-	return values
-}()
-
-func integer(n int64) lua.LValue {
-	if n >= -1 && n <= maxSmallInteger {
-		return smallIntegers[n+1]
-	}
-	return lua.LNumber(n)
+	l.lent = 0
 }

@@ -15,6 +15,8 @@ func New(o Options) *Runtime {
 	r.SetLimits(o)
 	r.applyLimits()
 	r.sandbox, r.random = newSandbox(r), unseeded
+	r.builtins = &r.sandbox.builtins
+	r.guard.lender = &r.sandbox.lender
 	return r
 }
 
@@ -40,7 +42,7 @@ func (r *Runtime) applyLimits() {
 func (r *Runtime) Run(p *Program, keys, args [][]byte, host Host, w *resp.Writer) (owes bool) {
 	code := r.codeOf(p)
 	r.host, r.version, r.nested, r.protections = host, 2, 0, 0
-	r.json = defaultJSON
+	r.json, r.arena.used = defaultJSON, arenaUse{}
 	start := len(w.Buf)
 
 	r.applyLimits()
@@ -60,7 +62,7 @@ func (r *Runtime) Run(p *Program, keys, args [][]byte, host Host, w *resp.Writer
 	}
 	grown, owes := r.guard.settle()
 	if stopped != nil || failure.machine || grown {
-		r.sandbox = newSandbox(r) // what the script left in the state may be large, or broken
+		r.sandbox.renew(r.guard)
 	} else {
 		r.sandbox.reset()
 	}
@@ -88,8 +90,8 @@ func (r *Runtime) protectedRun(code *lua.FunctionProto, keys, args [][]byte, w *
 	if !r.guard.fits(listBytes(keys) + listBytes(args)) {
 		return failure{}
 	}
-	r.setWords(&r.sandbox.keys, keys)
-	r.setWords(&r.sandbox.argv, args)
+	r.setWords(r.sandbox.keys, keys)
+	r.setWords(r.sandbox.argv, args)
 	r.sandbox.main.Proto = code
 	L.Push(r.sandbox.protected)
 	L.Push(r.sandbox.main)
@@ -140,14 +142,9 @@ func listBytes(list [][]byte) (n int) {
 }
 
 // setWords sets KEYS or ARGV.
-func (r *Runtime) setWords(to *callWords, words [][]byte) {
-	s := r.sandbox
-	t := s.list(len(words))
+func (r *Runtime) setWords(to *lua.LTable, words [][]byte) {
+	partsOf(to).reserve(len(words), 0)
 	for i, word := range words {
-		r.add(s.L, t, i+1, to.text(i, word))
-	}
-	if t != to.table {
-		s.set(to.name, t)
-		to.table = t
+		r.add(r.sandbox.L, to, i+1, r.arena.text(word))
 	}
 }

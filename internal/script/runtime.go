@@ -15,8 +15,8 @@ type Host interface {
 	Log(level int, message string)
 	// Yield lets the host do something else for a moment. It is called now and then while the script computes: after some
 	// microseconds at first, and again after each 20 or so. The host must not use the runtime meanwhile, except for Kill, Stop,
-	// Committed and the cached scripts.
-	Yield()
+	// Committed and the cached scripts. Yield returns how long the script has run.
+	Yield() (ran time.Duration)
 	// CheckACL tells whether the user of the script may run a command; known is false if there is no such command.
 	CheckACL(words [][]byte) (allowed, known bool)
 	// Uptime returns the time since the server started, for os.clock. Redis gives its CPU time instead. Only
@@ -69,9 +69,10 @@ type Runtime struct {
 	protections int // protected calls under way
 
 	// Memory that runs reuse.
-	words  [][]byte
-	bytes  []byte
-	joined []byte
+	arena arena
+	words [][]byte
+	bytes []byte
+	spare []byte // see buffer
 }
 
 // Kill ends the running script soon, with an error, and tells whether there was one. It leaves a committed one alone.

@@ -9,16 +9,19 @@ import (
 // The machine has no read-only tables. What scripts see instead are empty tables ("frozen"), whose metatable looks up in the
 // real table and refuses writes: a write to a field that a table has itself would ask no metatable.
 type sandbox struct {
+	builtins
+	lender
+
 	L       *lua.LState
-	globals *lua.LTable                 // the real one
-	env     *lua.LTable                 // _G, frozen
-	content map[*lua.LTable]*lua.LTable // of frozen tables
-	refuse  *lua.LFunction              // their __newindex
-	strings *lua.LTable                 // metatable of strings, frozen
-	null    *lua.LUserData              // cjson.null
-	step    *lua.LFunction              // of ipairs
-	missing *lua.LTable                 // metatable of _G, frozen
-	long    *lua.LTable                 // metatable of long tables
+	env     *lua.LTable    // _G, frozen
+	refuse  *lua.LFunction // their __newindex
+	strings *lua.LTable    // metatable of strings, frozen
+	null    *lua.LUserData // cjson.null
+	step    *lua.LFunction // of ipairs
+	missing *lua.LTable    // metatable of _G, frozen
+	long    *lua.LTable    // metatable of long tables
+
+	basic map[lua.LValue]*lua.LTable // metatables of the types that are no tables, by a value of each
 
 	jsonArray *lua.LTable // metatable of decoded arrays, frozen: see jsonArrayMark
 
@@ -27,9 +30,7 @@ type sandbox struct {
 
 	// What one run after the other uses: see reuse.go.
 	main       *lua.LFunction // the script itself
-	keys, argv callWords
-	tables     []lentTable
-	lent       int // so many of them, in this run
+	keys, argv *lua.LTable    // KEYS and ARGV
 }
 
 // protection is a thread on which protected calls run, one at a time.
@@ -82,11 +83,23 @@ func (s *sandbox) setFunctions(t *lua.LTable, functions map[string]lua.LGFunctio
 	}
 }
 
+// renew is reset for a state that may be large or broken. It keeps only the libraries, which no script can change.
+func (s *sandbox) renew(g *guard) {
+	s.L, s.protections = newState(g), nil
+	s.L.Env = s.env
+	for v, meta := range s.basic {
+		s.L.SetMetatable(v, meta)
+	}
+	s.reset()
+}
+
 // reset makes the state ready for the next run, whatever the script left on the stack or in coroutines.
 func (s *sandbox) reset() {
 	s.L.SetTop(0)
 	s.main.Proto = nil
 	s.takeBack()
+	partsOf(s.keys).empty()
+	partsOf(s.argv).empty()
 	s.L.G.CurrentThread = s.L.G.MainThread
 	for i := range s.protections {
 		s.protections[i].caller = nil

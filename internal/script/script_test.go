@@ -32,7 +32,7 @@ func (h *echoHost) Call(words [][]byte, _ int) []byte {
 
 func (h *echoHost) Log(_ int, message string) { h.log = append(h.log, message) }
 
-func (h *echoHost) Yield() {}
+func (h *echoHost) Yield() time.Duration { return time.Hour }
 
 func (h *echoHost) CheckACL([][]byte) (allowed, known bool) { return true, true }
 
@@ -187,7 +187,7 @@ func TestRandomGoesOn(t *testing.T) {
 			t.Errorf("step %d: %q, want %s", i, got, step.want)
 		}
 		r.Flush()
-		r.sandbox = newSandbox(r) // as after a script that was killed
+		r.sandbox.renew(r.guard) // as after a script that was killed
 	}
 	if got := run(New(Options{}), draw); !strings.Contains(got, "0.39646477363839") {
 		t.Errorf("a new server begins with %q", got)

@@ -11,15 +11,16 @@ import (
 // holds a temporary value.
 
 // generate makes the code of a syntax tree that the rewriter has passed. It panics with a codeError.
-func generate(chunk []ast.Stmt, name string) *lua.FunctionProto {
-	f := newFuncState(name, map[string]*variable{})
+func generate(chunk []ast.Stmt, name string, builtins *builtins) *lua.FunctionProto {
+	f := newFuncState(name, builtins, map[string]*variable{})
 	f.proto.IsVarArg = lua.VarArgIsVarArg
 	return f.body(chunk)
 }
 
-func newFuncState(name string, visible map[string]*variable) *funcState {
+func newFuncState(name string, builtins *builtins, visible map[string]*variable) *funcState {
 	return &funcState{
 		proto:     &lua.FunctionProto{SourceName: name},
+		builtins:  builtins,
 		constants: map[lua.LValue]int{},
 		visible:   visible,
 		line:      1,
@@ -35,7 +36,7 @@ func (f *funcState) body(statements []ast.Stmt) *lua.FunctionProto {
 
 // closure puts a new function into a register.
 func (f *funcState) closure(e *ast.FunctionExpr, to int) {
-	inner := newFuncState(f.proto.SourceName, f.visible)
+	inner := newFuncState(f.proto.SourceName, f.builtins, f.visible)
 	inner.line = e.Line()
 	inner.proto.LineDefined, inner.proto.LastLineDefined = e.Line(), e.LastLine()
 	inner.declare(e.ParList.Names...)

@@ -62,7 +62,7 @@ func toUpper(c byte) byte {
 
 func (r *Runtime) mapBytes(L *lua.LState, function string, f func(byte) byte) int {
 	s := argString(L, 1, function)
-	b := r.room(L, nil, len(s))
+	b := r.room(L, r.buffer(), len(s))
 	for i := range len(s) {
 		b = append(b, f(s[i]))
 	}
@@ -87,7 +87,7 @@ func (r *Runtime) stringRep(L *lua.LState) int {
 
 func (r *Runtime) stringReverse(L *lua.LState) int {
 	s := argString(L, 1, "reverse")
-	b := r.room(L, nil, len(s))
+	b := r.room(L, r.buffer(), len(s))
 	for i := len(s) - 1; i >= 0; i-- {
 		b = append(b, s[i])
 	}

@@ -12,7 +12,7 @@ import (
 // the stack as they come, however many values its caller expects, and ends the coroutine if it is
 // tail called. So it is called by this code, which takes all values and returns them.
 var yieldCode = func() *lua.FunctionProto {
-	f := newFuncState("[G]", nil) // the machine's name for functions in Go: errors skip them
+	f := newFuncState("[G]", nil, nil) // the machine's name for functions in Go: errors skip them
 	f.proto.IsVarArg = lua.VarArgIsVarArg
 	base := f.pushConstant(0, &lua.LFunction{IsG: true, GFunction: yield})
 	f.pushMultiple(&ast.Comma3Expr{}, lua.MultRet)

@@ -68,13 +68,12 @@ type scriptRun struct {
 	session   session
 	readOnly  bool          // it may not write
 	writer    resp.Writer   // of the reply to the last command; its memory is used again
+	began     time.Duration // the server's uptime
 	yieldAt   time.Duration // when the loop next answers other connections, by the server's uptime
 	isBusy    bool          // it has done so
 	hasFailed bool          // it has raised an error, or got one from a command
 
-	// What the last script looked up last, as the loop has it of connections; while one runs the two are swapped.
-	lastName    []byte
-	lastCommand *operation
+	areGatesOpen bool // for its client, which nothing changes while it runs
 }
 
 // A task is a command that a connection executes in steps.

@@ -36,43 +36,84 @@ const (
 // connection is served again.
 var errWait = errors.New("server: the command has to wait")
 
+// A gateJudge returns a gate's refusal, errWait or nil.
+type gateJudge func(l *loop, c *conn, cmd *operation, words [][]byte, by way) error
+
 // A gate is one reason to refuse commands.
 type gate struct {
-	name string
-	ways uint // that it applies to: a set of 1<<way
-	// judge returns the refusal, errWait or nil.
-	judge func(l *loop, c *conn, cmd *operation, words [][]byte, by way) error
-	// isOpen reports whether the gate lets every CL.THROTTLE of the connection pass until the batch ends or a command outside
-	// it runs; nil means always. While all gates are open, calls are not judged one by one: see takesShortCalls. What
-	// depends on a call's keys, the user's permissions and the slot, is left to addShortCalls.
+	name  string
+	ways  uint // that it applies to: a set of 1<<way
+	judge gateJudge
+	// isOpen reports whether the gate lets the connection's commands pass, until the batch ends or a command outside it
+	// runs; nil means always. While all gates are open, a command meets only those that concern it.
 	isOpen func(l *loop, c *conn) bool
+	// concerns reports whether the gate may refuse a command even while it is open; nil means never. Short calls meet no
+	// gate, so addShortCalls checks the user's permissions and the slot itself.
+	concerns func(cmd *operation) bool
 }
 
 // gates are tried in this order, which is that of Redis's processCommand and scriptCall. A new reason to refuse commands is a
 // row here and one in TestGates.
 var gates = []gate{
-	{"maxclients", byConnection, checkBusReserve, func(_ *loop, c *conn) bool { return !c.inReserve }},
-	{"debug", byConnection, judgeDebug, nil},
-	{"access", byAll, judgeAccess, func(_ *loop, c *conn) bool { return c.authenticated }},
-	{"cluster", byConnection | byScripts, judgeSlot, func(l *loop, c *conn) bool { return l.view == nil || !l.view.IsDown && !c.asking }},
-	{"read-only script", 1 << byReadOnlyScript, judgeReadOnlyScript, nil},
-	{"memory", byScripts, judgeMemory, nil},
-	{"disk", byConnection | byScripts, judgeDisk, func(l *loop, _ *conn) bool { return l.misconfigured == nil }},
-	{"good replicas", byConnection | byScripts, judgeAlone, func(l *loop, _ *conn) bool { return !l.isAlone }},
-	{"replica", byConnection | byScripts, judgeReplica, func(l *loop, _ *conn) bool { return !l.readOnly }},
-	{"subscriber", byConnection, judgeSubscriber, func(_ *loop, c *conn) bool { return c.subs == nil || c.version > 2 }},
-	{"stale data", byConnection | byScripts, judgeStale, func(l *loop, _ *conn) bool { return !l.stale }},
-	{"loading", byConnection, judgeLoading, func(l *loop, _ *conn) bool { return !l.loading }},
-	{"busy", byConnection, judgeBusy, func(l *loop, _ *conn) bool { return !l.refusing }},
-	{"monitor", byConnection, judgeMonitor, func(_ *loop, c *conn) bool { return !c.monitoring }},
-	{"tracking", byConnection | 1<<byExec, checkTracking, nil},
-	{"pause", byConnection, judgePause, func(l *loop, _ *conn) bool { return l.paused == nil }},
-	{"congestion", byConnection, judgeCongestion, nil},
+	{"maxclients", byConnection, checkBusReserve, func(_ *loop, c *conn) bool { return !c.inReserve }, nil},
+	{"debug", byConnection, judgeDebug, nil, flagged(command.Debug)},
+	{"access", byAll, judgeAccess, func(_ *loop, c *conn) bool { return c.authenticated }, anyCommand},
+	{"cluster", byConnection | byScripts, judgeSlot, func(l *loop, c *conn) bool { return l.view == nil || !l.view.IsDown && !c.asking }, anyCommand},
+	{"read-only script", 1 << byReadOnlyScript, judgeReadOnlyScript, nil, flagged(command.Write)},
+	{"memory", byScripts, judgeMemory, nil, anyCommand},
+	{"disk", byConnection | byScripts, judgeDisk, func(l *loop, _ *conn) bool { return l.misconfigured == nil }, mayBeChange},
+	{"good replicas", byConnection | byScripts, judgeAlone, func(l *loop, _ *conn) bool { return !l.isAlone }, nil},
+	{"replica", byConnection | byScripts, judgeReplica, func(l *loop, _ *conn) bool { return !l.readOnly }, nil},
+	{"subscriber", byConnection, judgeSubscriber, func(_ *loop, c *conn) bool { return c.subs == nil || c.version > 2 }, nil},
+	{"stale data", byConnection | byScripts, judgeStale, func(l *loop, _ *conn) bool { return !l.stale }, nil},
+	{"loading", byConnection, judgeLoading, func(l *loop, _ *conn) bool { return !l.loading }, nil},
+	{"busy", byConnection, judgeBusy, func(l *loop, _ *conn) bool { return !l.refusing }, nil},
+	{"monitor", byConnection, judgeMonitor, func(_ *loop, c *conn) bool { return !c.monitoring }, nil},
+	{"tracking", byConnection | 1<<byExec, checkTracking, nil, flagged(command.ReadOnly)},
+	{"pause", byConnection, judgePause, func(l *loop, _ *conn) bool { return l.paused == nil }, nil},
+	{"congestion", byConnection, judgeCongestion, nil, flagged(command.Publishes)},
+}
+
+func anyCommand(*operation) bool { return true }
+
+func flagged(flag command.Flags) func(*operation) bool {
+	return func(cmd *operation) bool { return cmd.Has(flag) }
+}
+
+func mayBeChange(cmd *operation) bool { return cmd.change != neverChange || cmd.Name == "exec" }
+
+// gatesOf returns the gates of each way that concern a command.
+func gatesOf(cmd *operation) (judges [ways][]gateJudge) {
+	for _, g := range gates {
+		for by := range ways {
+			if g.ways&(1<<by) != 0 && g.concerns != nil && g.concerns(cmd) {
+				judges[by] = append(judges[by], g.judge)
+			}
+		}
+	}
+	return judges
+}
+
+func (l *loop) areGatesOpen(c *conn) bool {
+	for i := range gates {
+		if isOpen := gates[i].isOpen; isOpen != nil && !isOpen(l, c) {
+			return false
+		}
+	}
+	return true
 }
 
 // judge tries the gates of a way and returns the first refusal, errWait if the command has to wait, or nil if it may run. For a
-// script, c is the connection that runs it.
-func (l *loop) judge(c *conn, cmd *operation, words [][]byte, by way) error {
+// script, c is the connection that runs it. open may be true only if areGatesOpen is.
+func (l *loop) judge(c *conn, cmd *operation, words [][]byte, by way, open bool) error {
+	if open {
+		for _, judge := range cmd.gates[by] {
+			if err := judge(l, c, cmd, words, by); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 	for i := range gates {
 		if g := &gates[i]; g.ways&(1<<by) != 0 {
 			if err := g.judge(l, c, cmd, words, by); err != nil {

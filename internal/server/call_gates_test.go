@@ -143,7 +143,7 @@ func TestGates(t *testing.T) {
 		c, _ := stage{l, t}.join()
 		judge := func(line string, by way) string {
 			words := wordsOf(line)
-			if err := l.judge(c, l.server.commands.find(words), words, by); err != nil {
+			if err := l.judge(c, l.server.commands.find(words), words, by, l.areGatesOpen(c)); err != nil {
 				return err.Error()
 			}
 			return ""
@@ -160,7 +160,7 @@ func TestGates(t *testing.T) {
 			}
 		}
 		// The short way must not pass by a gate that has something to say.
-		if got := judge("CL.THROTTLE k 1 1 1", asGiven); got != "" && l.takesShortCalls(c) {
+		if got := judge("CL.THROTTLE k 1 1 1", asGiven); got != "" && l.areGatesOpen(c) && l.takesShortCalls(c) {
 			b := newBatch(1)
 			l.addShortCalls(b, c, append(b.input[:0], encode("CL.THROTTLE", "k", "1", "1", "1")...))
 			if len(b.calls) > 0 {

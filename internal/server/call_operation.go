@@ -40,6 +40,7 @@ type operation struct {
 	handler
 	aclID  acl.CommandID
 	change changeKind
+	gates  [ways][]gateJudge // those that may refuse it while they are open
 
 	fullName       string // FullName, which would allocate
 	isLimiting     bool   // see the function
@@ -65,6 +66,29 @@ func (o *operations) of(row *command.Command) *operation {
 		return nil
 	}
 	return o.all[row.Index]
+}
+
+// recentCommands finds a command by the word that named it before, which saves folding and hashing that word.
+type recentCommands [256]struct {
+	word    string
+	command *operation
+}
+
+// find is operations.find.
+func (r *recentCommands) find(all *operations, words [][]byte) *operation {
+	word := words[0]
+	if len(word) < 2 {
+		return all.find(words)
+	}
+	recent := &r[word[0]+word[1]<<1+word[len(word)-1]*9+byte(len(word))<<4] // tells the common commands apart
+	if recent.word == string(word) {
+		return recent.command
+	}
+	cmd := all.find(words)
+	if cmd != nil && cmd.Subcommands == nil && cmd.Container == "" {
+		recent.word, recent.command = string(word), cmd
+	}
+	return cmd
 }
 
 // decideConstant stands in for CL.THROTTLE under constant-reply.

@@ -1,9 +1,6 @@
 package server
 
 import (
-	"bytes"
-	"strings"
-
 	"github.com/cellserver/cellserver/internal/command"
 	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/policy"
@@ -21,18 +18,28 @@ import (
 // many such commands: others is their number. See loop_turns.go.
 func (l *loop) parse(b *batch, c *conn, data []byte) (rest []byte, pending bool, others int) {
 	first, keys, stranger := len(b.calls), b.furtherKeys, c.mustAuthenticate()
-	short := l.takesShortCalls(c)
+	open := l.areGatesOpen(c)
 	for commands := 0; c.life == alive; commands++ {
 		if len(b.calls) == cap(b.calls) || len(c.out) > pauseOutputBytes || stranger && commands == strangerCommands {
 			return data, len(data) > 0 || c.held != nil, others
 		}
-		if short {
+		if open && l.takesShortCalls(c) {
 			if data = l.addShortCalls(b, c, data); len(b.calls) == cap(b.calls) {
 				continue
 			}
 			if n := l.addShortTransaction(b, c, data); n > 0 {
 				data = data[n:]
 				continue
+			}
+			if c.last != nil && c.last.runsScript() && len(b.calls) == first {
+				var ran int
+				if data, ran = l.runScripts(b, c, data); ran > 0 {
+					if others += ran; l.spent > turnTime || others >= turnCommands {
+						return data, len(data) > 0, others
+					}
+					open = l.areGatesOpen(c)
+					continue
+				}
 			}
 		}
 		words, n, err := l.next(c, data)
@@ -45,7 +52,7 @@ func (l *loop) parse(b *batch, c *conn, data []byte) (rest []byte, pending bool,
 		switch {
 		case err != nil && !behindCalls:
 			l.protocolError(c, err)
-		case err != nil, len(words) > wideWords && n > 0 && !l.heavyTurn, !l.admit(b, c, words, behindCalls, short):
+		case err != nil, len(words) > wideWords && n > 0 && !l.heavyTurn, !l.admit(b, c, words, behindCalls, open):
 			c.hold(words, err)
 			return data, true, others
 		}
@@ -57,10 +64,7 @@ func (l *loop) parse(b *batch, c *conn, data []byte) (rest []byte, pending bool,
 			return data, len(data) > 0, others
 		}
 		if len(b.calls) == before || l.ownWords { // a call can't change the answer, but a held command can
-			short = l.takesShortCalls(c)
-		}
-		if commands == 0 && short && len(data) > 0 && c.last != nil && strings.HasPrefix(c.last.Name, "eval") {
-			l.preloadScripts(c, data) // with all gates open, the loop has its shard
+			open = l.areGatesOpen(c)
 		}
 	}
 	return nil, false, others
@@ -104,8 +108,8 @@ func (l *loop) protocolError(c *conn, err error) {
 }
 
 // admit accepts one command, either as a call of the batch or by executing it. It returns false, and has done nothing, if the
-// command must wait for the connection's calls in the batch or for something else. short is what takesShortCalls says.
-func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, short bool) bool {
+// command must wait for the connection's calls in the batch or for something else. open is what areGatesOpen says.
+func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, open bool) bool {
 	cmd, err := l.lookup(words)
 	if cmd != nil {
 		c.last = cmd
@@ -113,12 +117,12 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, short bool)
 		c.noteUnknownCommand(words)
 	}
 	l.asked = c.asking || c.multi != nil && c.multi.asked || cmd != nil && cmd.Has(command.Asking)
-	if err == nil && !(short && l.server.short.passesOpenGates(cmd) && l.view == nil && c.user.Unrestricted()) {
+	if err == nil {
 		by := asGiven
 		if c.multi != nil {
 			by = asQueued
 		}
-		if err = l.judge(c, cmd, words, by); err == errWait {
+		if err = l.judge(c, cmd, words, by, open); err == errWait {
 			return false
 		}
 	}
@@ -200,15 +204,10 @@ const errPolicyKey = argv.ReplyError("ERR the key of a limit must not be one tha
 
 // lookup finds the command and checks the number of its words and its keys.
 func (l *loop) lookup(words [][]byte) (*operation, error) {
-	cmd := l.lastCommand
-	if cmd == nil || !bytes.Equal(words[0], l.lastName) || cmd.Subcommands != nil || cmd.Container != "" {
-		cmd = l.server.commands.find(words)
-		if cmd == nil {
-			return nil, argv.ReplyError(keycmd.WithAdvice(resp.UnknownCommand(withoutPasswords(words)), words[0]))
-		}
-		l.lastCommand, l.lastName = cmd, append(l.lastName[:0], words[0]...)
-	}
+	cmd := l.recent.find(l.server.commands, words)
 	switch {
+	case cmd == nil:
+		return nil, argv.ReplyError(keycmd.WithAdvice(resp.UnknownCommand(withoutPasswords(words)), words[0]))
 	case !cmd.Takes(len(words)):
 		return cmd, cmd.errArity
 	case cmd.Subcommands != nil && len(words) > 1:
@@ -277,7 +276,11 @@ func (l *loop) runOverShards(c *conn, cmd *operation, words [][]byte) {
 // runLocal executes a command on the connection itself, or on the whole keyspace.
 func (l *loop) runLocal(c *conn, cmd *operation, words [][]byte) {
 	l.ranSlow = cmd.Slow()
-	l.bookedTo = l.server.clock.Uptime()
+	if l.holds != nil { // in a pipeline of scripts, each of which has a time of its own
+		l.advanceHeld()
+	} else {
+		l.bookedTo = l.server.clock.Uptime()
+	}
 	l.client = c
 	if l.looks != nil {
 		l.runLooking(c, cmd, words)

@@ -33,23 +33,10 @@ func findShortCommands(commands *operations) (found shortCommands) {
 	return found
 }
 
-// passesOpenGates reports whether a command is a decision that every gate treats as it does CL.THROTTLE.
-func (s *shortCommands) passesOpenGates(cmd *operation) bool {
-	return cmd == s[resp.ShortThrottle] || cmd == s[shortCheck] || cmd.verb != 0
-}
-
-// takesShortCalls reports whether admit would add to the batch any CL.THROTTLE that the user may run on
-// a key of this node, which is true of nearly all connections nearly all the time.
+// takesShortCalls reports whether admit would add to the batch any CL.THROTTLE that the user may run on a key of this
+// node, provided that the gates are open. Both are true of nearly all connections nearly all the time.
 func (l *loop) takesShortCalls(c *conn) bool {
-	if c.held != nil || c.multi != nil || c.reply != replyOn || c.tracking.caching || l.monitored {
-		return false
-	}
-	for i := range gates {
-		if isOpen := gates[i].isOpen; isOpen != nil && !isOpen(l, c) {
-			return false
-		}
-	}
-	return true
+	return c.held == nil && c.multi == nil && c.reply == replyOn && !c.tracking.caching && !l.monitored
 }
 
 // addShortCalls adds the calls at the start of data, as far as package resp recognizes them, and

@@ -169,7 +169,7 @@ func TestShortCallsOfRestrictedUsers(t *testing.T) {
 	c.user = s.server.acl.User("app")
 	for _, call := range []string{one("a"), one("gx1"), two("a1", "a2"), two("b1", "b2")} {
 		b := newBatch(1)
-		if rest := s.addShortCalls(b, c, append(b.input[:0], encode(strings.Fields(call)...)...)); len(rest) > 0 || !s.takesShortCalls(c) {
+		if rest := s.addShortCalls(b, c, append(b.input[:0], encode(strings.Fields(call)...)...)); len(rest) > 0 || !s.areGatesOpen(c) || !s.takesShortCalls(c) {
 			t.Errorf("%s takes the general path", call)
 		}
 	}

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"slices"
 	"time"
 
@@ -22,14 +21,18 @@ const (
 type shortTransaction struct{ first, calls int }
 
 // addShortTransaction adds the transaction at the start of data, and returns its length. It returns 0
-// and leaves the batch as it was, unless all its commands are short calls on one shard that fit into
-// the batch. The connection must take short calls.
+// and leaves the batch as it was, unless all its commands are short calls or have one key, are on one
+// shard and fit into the batch. The connection must take short calls.
 func (l *loop) addShortTransaction(b *batch, c *conn, data []byte) (n int) {
 	if !startsWithCommand(data, multiCommand) || !l.takesShortTransaction(c) {
 		return 0
 	}
 	first, words, requests, keys, last := len(b.calls), len(b.words), len(b.requests), b.furtherKeys, c.last
-	rest := l.addShortCalls(b, c, data[len(multiCommand):])
+	rest := data[len(multiCommand):]
+	for n := 1; n > 0; rest = rest[n:] {
+		rest = l.addShortCalls(b, c, rest)
+		n = l.addOnOneKey(b, c, rest)
+	}
 	calls := b.calls[first:]
 	if len(calls) > 0 && startsWithCommand(rest, execCommand) && l.areTogether(calls) {
 		b.transactions = append(b.transactions, shortTransaction{first, len(calls)})
@@ -47,8 +50,42 @@ func (l *loop) addShortTransaction(b *batch, c *conn, data []byte) (n int) {
 	return 0
 }
 
+// addOnOneKey adds the command at the start of data, and returns its length. It returns 0 unless that is a command
+// such as INCR or GET, which has one key and is certain to pass the gates.
+func (l *loop) addOnOneKey(b *batch, c *conn, data []byte) (n int) {
+	if len(b.calls) == cap(b.calls) || startsWithCommand(data, execCommand) {
+		return 0
+	}
+	cmd, words, n := l.lookAhead(c, data)
+	if cmd == nil || !cmd.isOnOneKey() || c.tracking.mayCache() {
+		return 0
+	}
+	key := l.server.shards.Key(c.db, words[cmd.Keys.First])
+	isAllowed := c.user.Unrestricted() || l.server.acl.Check(c.user, l.accessRequest(cmd, words)) == nil
+	if !isAllowed || !l.serves(key.Hash) {
+		return 0
+	}
+	l.ownWords = false
+	l.addKeyed(b, c, cmd, words, key)
+	return n
+}
+
+// isOnOneKey reports whether a command always has one key, and needs nothing of a batch but its place.
+func (c *operation) isOnOneKey() bool {
+	isPlain := c.keyed != nil && c.parse == nil && !c.isOnIdentity && c.verb == 0
+	return isPlain && c.Keys.First == c.Keys.Last
+}
+
 func startsWithCommand(data []byte, command string) bool {
-	return len(data) >= len(command) && bytes.EqualFold(data[:len(command)], []byte(command))
+	if len(data) < len(command) {
+		return false
+	}
+	for i := range len(command) {
+		if is := data[i]; is != command[i] && (command[i] < 'a' || is != command[i]-'a'+'A') {
+			return false
+		}
+	}
+	return true
 }
 
 // takesShortTransaction reports whether MULTI and EXEC are certain to succeed, and to be left out of

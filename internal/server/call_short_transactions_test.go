@@ -19,23 +19,22 @@ func encodeLines(lines ...string) (pipeline string) {
 	return pipeline
 }
 
-// Random pipelines get the same replies and statistics as they do inline, which takes the general path.
+// Random pipelines get the same replies and statistics as they do inline.
 func TestShortTransactionsAgreeWithGeneralPath(t *testing.T) {
 	parallel(t)
-	policies := filepath.Join(t.TempDir(), "policies")
-	if err := os.WriteFile(policies, []byte("api minute 30/1m\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
 	queued := slices.Concat(usualForms, slices.Repeat([]string{"CL.CHECK u api 1", "CL.THROTTLE {u}7 999 1 60"}, 6),
-		[]string{"CL.THROTTLE a 15 0 600", "CL.THROTTLE a", "CL.CHECK u nothing 1", "EXISTS a", "MULTI", "DISCARD"})
+		[]string{"CL.THROTTLE a 15 0 600", "CL.THROTTLE a", "CL.CHECK u nothing 1", "EXISTS a", "MULTI", "DISCARD"},
+		slices.Repeat([]string{"INCR {u}n", "EXPIRE {u}n 60", "GET {u}n", "PTTL {u}n", "SET {u}n 5 NX", "INCR a", "SET {u}n x PX 0", "GET"}, 3),
+		[]string{"DEL {u}n", "MGET {u}n a", "RENAME {u}n {u}m", "OBJECT ENCODING {u}n", "CL.TAKE {u}7 999 1 60 1", "CL.USAGE u"})
 	between := []string{
 		"WATCH {u}7", "CL.THROTTLE {u}7 999 1 60", "DEL a", "CL.ASSIGN u BLOCK", "CL.UNASSIGN u ALL", "SELECT 2", "EXEC", "FLUSHALL",
-		"AUTH app x", "AUTH nomulti x", "AUTH noexec x", "RESET", "RESET", "RESET", "RESET",
+		"AUTH app x", "AUTH nomulti x", "AUTH noexec x", "AUTH noincr x", "RESET", "RESET", "RESET", "RESET",
 	}
 	random := rand.New(rand.NewPCG(1, 2))
 	script := []string{
 		"CLUSTER ADDSLOTSRANGE 0 15000", "ACL SETUSER app on nopass ~{u}* +@all",
 		"ACL SETUSER nomulti on nopass ~* +@all -multi", "ACL SETUSER noexec on nopass ~* +@all -exec",
+		"ACL SETUSER noincr on nopass ~* +@all -incr",
 	}
 	for range 400 {
 		for range random.IntN(3) {
@@ -49,6 +48,15 @@ func TestShortTransactionsAgreeWithGeneralPath(t *testing.T) {
 	}
 	for _, calls := range []int{batchCalls - 1, batchCalls, batchCalls + 1} {
 		script = slices.Concat(script, []string{"RESET", "MULTI"}, slices.Repeat([]string{"CL.THROTTLE {u}7 999 1 60"}, calls), []string{"EXEC"})
+	}
+	expectSameAsInline(t, script)
+}
+
+// expectSameAsInline sends pipelines to one server as arrays, and to another inline, which takes the general path.
+func expectSameAsInline(t *testing.T, script []string) {
+	policies := filepath.Join(t.TempDir(), "policies")
+	if err := os.WriteFile(policies, []byte("api minute 30/1m\n"), 0o644); err != nil {
+		t.Fatal(err)
 	}
 	script = append(script, "INFO commandstats errorstats")
 	times := regexp.MustCompile(`usec\w*=[\d.]+`)

@@ -194,6 +194,7 @@ func newOperations(config *Config) *operations {
 		if cmd.change = changeKinds[row.FullName()]; cmd.change != neverChange {
 			cmd.handler = cmd.staged()
 		}
+		cmd.gates = gatesOf(cmd)
 		o.all = append(o.all, cmd)
 	}
 	return o

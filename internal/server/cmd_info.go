@@ -1,8 +1,8 @@
 package server
 
 import (
-	"fmt"
 	"runtime/debug"
+	"strconv"
 
 	"github.com/cellserver/cellserver/internal/acl"
 	"github.com/cellserver/cellserver/internal/server/clock"
@@ -14,8 +14,9 @@ import (
 func timeOfStore(l *loop, _ *session, _ [][]byte, w *resp.Writer) {
 	now := l.server.timeOfLimits()
 	w.Array(2)
-	w.BulkString(fmt.Sprint(now / clock.NanosPerSecond))
-	w.BulkString(fmt.Sprint(now % clock.NanosPerSecond / 1000))
+	var digits [20]byte
+	w.Bulk(strconv.AppendInt(digits[:0], now/clock.NanosPerSecond, 10))
+	w.Bulk(strconv.AppendInt(digits[:0], now%clock.NanosPerSecond/1000, 10))
 }
 
 func configResetStat(l *loop, _ *conn, _ [][]byte, w *resp.Writer) {

@@ -30,14 +30,6 @@ const (
 	errScriptNotThis = "ERR This Redis command is not allowed from script"
 )
 
-// swapLast makes loop.lookup remember commands of scripts instead of connections, or the other way round. Otherwise EVALSHA and
-// the commands that it calls would keep replacing each other there.
-func (r *scriptRun) swapLast() {
-	l := r.loop
-	l.lastName, r.lastName = r.lastName, l.lastName
-	l.lastCommand, r.lastCommand = r.lastCommand, l.lastCommand
-}
-
 // Call executes one command of the script.
 func (r *scriptRun) Call(words [][]byte, version int) []byte {
 	l := r.loop
@@ -82,7 +74,7 @@ func (l *loop) judgeScripted(r *scriptRun, words [][]byte) (*operation, error) {
 	case cmd.Has(command.NoScript):
 		return cmd, argv.ReplyError(errScriptNotThis)
 	}
-	if err := l.judge(l.client, cmd, words, by); err != nil {
+	if err := l.judge(l.client, cmd, words, by, r.areGatesOpen); err != nil {
 		return cmd, err
 	}
 	if cmd.Has(command.Write) {
@@ -94,18 +86,20 @@ func (l *loop) judgeScripted(r *scriptRun, words [][]byte) (*operation, error) {
 }
 
 // Yield lets the loop serve its connections, once the script has run for longer than busy-reply-threshold.
-func (r *scriptRun) Yield() {
+func (r *scriptRun) Yield() (ran time.Duration) {
 	l := r.loop
-	if l.server.clock.Uptime() < r.yieldAt {
+	now := l.server.clock.Uptime()
+	if now < r.yieldAt {
 		if !r.isBusy && r.yieldAt != math.MaxInt64 {
 			l.server.progress.Excuse() // a stall counts from busy-reply-threshold
 		}
-		return
+		return now - r.began
 	}
 	r.isBusy = true
 	l.server.busy.Store(true)
 	l.busyPass(0)
 	r.yieldAt = l.server.clock.Uptime() + busyEvery
+	return now - r.began
 }
 
 func (l *loop) unknownInScript(words [][]byte) string {
@@ -197,8 +191,8 @@ func (l *loop) runScript(c *conn, program *script.Program, keys, args [][]byte, 
 	c.noteDecision()
 	run := l.script
 	run.session, run.readOnly = session{db: c.db, version: 2, standalone: c.standalone}, readOnly || program.Flags.NoWrites
-	run.yieldAt, run.isBusy, run.hasFailed = l.busyFrom(), false, false
-	run.swapLast()
+	run.began, run.areGatesOpen = l.bookedTo, l.areGatesOpen(c)
+	run.yieldAt, run.isBusy, run.hasFailed = l.busyFrom(run.began), false, false
 	start := len(w.Buf)
 	owes, isTried, hasWritten := false, !run.readOnly && !program.Flags.AllowOOM, false
 	fits := l.asWhole(isTried, func() {
@@ -215,7 +209,6 @@ func (l *loop) runScript(c *conn, program *script.Program, keys, args [][]byte, 
 	} else if isError {
 		c.errorSource = fromScript
 	}
-	run.swapLast()
 	l.ranSlow = false // after a short script the turn continues, so that one write sends the replies of many
 	if cap(run.writer.Buf) > keptReplyBytes {
 		run.writer.Buf = nil

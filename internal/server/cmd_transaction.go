@@ -51,7 +51,9 @@ func exec(l *loop, c *conn, _ [][]byte, w *resp.Writer) {
 	default:
 		c.noteDecision()
 		l.exclusively(l.shardsOfTransaction(c, make([]int, 0, 8)), func() {
-			if l.watchedChanged(c) {
+			hasChanged := l.watchedChanged(c)
+			l.unwatchHeld(c)
+			if hasChanged {
 				w.NullArray()
 				return
 			}
@@ -81,7 +83,7 @@ func (l *loop) runQueued(c *conn, transaction *transaction, w *resp.Writer) {
 			l.preloadQueued(c, transaction.commands[i:])
 		}
 		c.multi = transaction // so that the ACL log says that a refused command was in a transaction
-		err := l.judge(c, queued.command, queued.words, byExec)
+		err := l.judge(c, queued.command, queued.words, byExec, false)
 		c.multi = nil
 		if err != nil {
 			c.noteRejection(queued.command, err)

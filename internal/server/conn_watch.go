@@ -31,6 +31,19 @@ func (l *loop) watch(c *conn, name []byte) {
 	c.charge(len(name) + watchBytes)
 }
 
+// unwatchHeld releases the connection's keys at once where they are few. The loop holds their shards.
+func (l *loop) unwatchHeld(c *conn) {
+	for shard, watched := range c.watched {
+		if len(watched.list) <= pieceLength {
+			for _, key := range watched.list {
+				l.server.shards.At(shard).Engine().Unwatch(key.watch)
+			}
+			c.charge(-watched.bytes)
+			c.watched[shard] = watchedKeys{}
+		}
+	}
+}
+
 // unwatch releases all keys that the connection watches. Each shard's own loop does that later, a piece at a time. Nothing
 // waits for it, so unwatch may be called where no shard can be taken.
 func (l *loop) unwatch(c *conn) {

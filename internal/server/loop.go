@@ -39,8 +39,7 @@ type loop struct {
 	uncommitted []*batch   // executed in this pass; their replies wait for one write to the AOF
 	inputs      bufferPool // for input that has to wait
 	outputs     bufferPool
-	lastName    []byte // the last command word looked up; the next one is nearly always the same
-	lastCommand *operation
+	recent      recentCommands
 
 	loading   bool // the shard does not have its data yet
 	stopping  bool

@@ -19,13 +19,13 @@ const (
 	busyEvery = time.Millisecond
 )
 
-// busyFrom returns the server's uptime at which other clients start to get BUSY because of a script that begins now.
-func (l *loop) busyFrom() time.Duration {
+// busyFrom returns the server's uptime at which other clients start to get BUSY because of a script that began then.
+func (l *loop) busyFrom(began time.Duration) time.Duration {
 	millis := l.server.config().BusyReplyThresholdMillis
 	if millis == 0 {
 		return math.MaxInt64 // never
 	}
-	return l.server.clock.Uptime() + time.Duration(millis)*time.Millisecond
+	return began + time.Duration(millis)*time.Millisecond
 }
 
 // busyPass gives every connection that has sent something one turn, as pass does, but uses no shard. If none has, it waits for

@@ -64,10 +64,8 @@ func (l *loop) takeShards(shards []int, step func()) {
 	}
 	before := l.server.logPosition()
 	l.hold(shards, func() {
-		l.readClock()
-		for _, i := range shards {
-			set.At(i).Engine().Advance(l.now)
-		}
+		l.bookedTo = l.server.clock.Uptime()
+		l.advanceHeld()
 		l.stepped.Include(shard.Position{Stream: set.AtOnce(shards, step)})
 		set.LogTogether(shards, l.now)
 		for _, i := range shards {
@@ -78,6 +76,16 @@ func (l *loop) takeShards(shards []int, step func()) {
 	l.holds, l.lastHolds = nil, l.holds
 	if after := l.server.logPosition(); after != before {
 		l.stepped.Log = after
+	}
+}
+
+// advanceHeld sets the time of the loop, and of the engines that it holds, to the last reading of the clock.
+func (l *loop) advanceHeld() {
+	l.now = l.server.clock.At(l.bookedTo)
+	for i, held := range l.holds {
+		if held {
+			l.server.shards.At(i).Engine().Advance(l.now)
+		}
 	}
 }
 
