@@ -31,6 +31,30 @@ var (
 	logOf5     = gcra.Limit{Window: true, Kind: gcra.Log, Count: 5, Period: 1}
 )
 
+func TestMeasureAndViewAgreeWithValue(t *testing.T) {
+	e, millis := atMidday(), midday/nanosPerMilli
+	e.Store(e.keyNamed(0, "tat"), midday+5e9)
+	e.Store(e.keyNamed(0, "dead tat"), midday+1)
+	e.StoreString(e.keyNamed(0, "empty"), []byte{}, NoExpiry)
+	e.StoreString(e.keyNamed(0, "long"), make([]byte, MaxStringBytes), millis+5000)
+	e.StoreString(e.keyNamed(0, "dead"), []byte("x"), millis)
+	e.Acquire(new(e.keyNamed(0, "pinned")), 1, 5000, []byte("id"))
+	e.Advance(midday + 1e9)
+	for _, name := range []string{"tat", "dead tat", "empty", "long", "dead", "pinned", "missing"} {
+		key, before := e.keyNamed(0, name), e.Stats()
+		v, live := e.Value(key)
+		text, counted := string(v.AppendText(nil)), e.Stats().Since(before)
+		if view, isLive := e.View(key); string(view.AppendText(nil)) != text || isLive != live {
+			t.Errorf("%s: View differs from Value", name)
+		}
+		before = e.Stats()
+		expiryMillis, length, isLive := e.Measure(key)
+		if expiryMillis != v.ExpiryMillis || length != len(text) || isLive != live || e.Stats().Since(before) != counted {
+			t.Errorf("%s: Measure returns %d, %d, %t, want %d, %d, %t", name, expiryMillis, length, isLive, v.ExpiryMillis, len(text), live)
+		}
+	}
+}
+
 func TestWhichValuesAreTATs(t *testing.T) {
 	millis, tat := midday/nanosPerMilli, midday+5e9
 	for _, c := range []struct {

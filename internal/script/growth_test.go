@@ -72,6 +72,47 @@ func TestGrowth(t *testing.T) {
 	}
 }
 
+// timingHost tells a script how long it has really run.
+type timingHost struct {
+	echoHost
+	began time.Time
+}
+
+func (h *timingHost) Yield() time.Duration { return time.Since(h.began) }
+
+// briefHost tells a script that it has only just begun.
+type briefHost struct{ echoHost }
+
+func (*briefHost) Yield() time.Duration { return 0 }
+
+// A run reads the size of the heap only once it has had the time to take much memory, or has asked for much.
+func TestBriefRunsNeedNoLook(t *testing.T) {
+	o := Options{MaxStringBytes: 8 << 20, MaxGrowthBytes: 64 << 20}
+	r := New(o)
+	const count = "for i = 1, 500 do end"
+	for body, looks := range map[string]bool{count: false, "local s = string.rep('x', 2^20) " + count: true} {
+		if eval(r, body, 2, &briefHost{}); (r.guard.limit != 0) != looks {
+			t.Errorf("%s: has looked: %t", body, !looks)
+		}
+	}
+	most := watchGrowth()
+	reply := eval(r, "local t = {} for i = 1, 1000 do t[i] = {} t[i][32767] = 1 end", 2, &timingHost{began: time.Now()})
+	if grown := most(); grown > o.MaxGrowthBytes || !strings.Contains(string(reply), "not enough memory") {
+		t.Errorf("grew by %d MiB: %.100q", grown>>20, reply)
+	}
+	r.GiveBack()
+}
+
+// What a script has let go is garbage, even if it was in a lent table.
+func TestLentTablesHoldNoGarbage(t *testing.T) {
+	r := New(Options{MaxStringBytes: 8 << 20, MaxGrowthBytes: 64 << 20})
+	debug.FreeOSMemory()
+	if got := run(r, "for i = 1, 16 do local t = {text = string.rep('x', 6 * 2^20)} end return 1"); got != ":1\r\n" {
+		t.Errorf("%.100q", got)
+	}
+	r.GiveBack()
+}
+
 // TestArgumentsCount: what a script is given counts as well.
 func TestArgumentsCount(t *testing.T) {
 	r := New(Options{MaxStringBytes: 1 << 20, MaxGrowthBytes: 64 << 20})

@@ -2,8 +2,24 @@ package script
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"strconv"
 	"testing"
 )
+
+func TestParseDecimalAgreesWithParseFloat(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 50_000 {
+		text := make([]byte, random.IntN(21))
+		for i := range text {
+			text[i] = "0123456789012345678900."[random.IntN(23)]
+		}
+		want, err := strconv.ParseFloat(string(text), 64)
+		if got, ok := parseNumber(string(text)); ok != (err == nil) || float64(got) != want {
+			t.Fatalf("%q is %v, %t, want %v, %v", text, got, ok, want, err)
+		}
+	}
+}
 
 // TestNumbersAsArguments: redis.call writes whole numbers up to 2^62 as Redis 8.8 does, and other
 // numbers as Redis 7.0 does.

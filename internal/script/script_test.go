@@ -168,7 +168,7 @@ func TestShortRunsAllocateNothing(t *testing.T) {
 		keys[0][8] ^= 1
 		w.Buf = w.Buf[:0]
 		r.Run(p, keys, args, host, &w)
-	}); n > 2 {
+	}); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

@@ -94,6 +94,7 @@ type batch struct {
 
 	preload      keyspace.Preload
 	transactions []shortTransaction
+	scripts      []batchedScript
 
 	shortLimits [1 + usualLimits]resp.ShortLimit // the last one of a single limit, and at each place of CL.MTHROTTLE
 	calendars   calendar.Recent                  // of the short calls
@@ -113,7 +114,7 @@ func newBatch(shards int) *batch {
 
 // full reports whether the batch should be executed before more is read.
 func (b *batch) full() bool {
-	return len(b.calls) == cap(b.calls) || len(b.input)-b.used < leastReadBytes
+	return len(b.calls) == cap(b.calls) || len(b.scripts) >= batchCalls || len(b.input)-b.used < leastReadBytes
 }
 
 // add returns a call for loop.add and its callers to fill in. It still has the fields of its previous use; those that its kind
@@ -155,7 +156,8 @@ func (b *batch) reset() {
 	b.staged, b.looks, b.asking = false, false, nil
 	b.ownWords, b.isFollowed = false, false
 	b.hasDecided, b.changes = false, nil
-	b.transactions = b.transactions[:0]
+	clear(b.scripts)
+	b.transactions, b.scripts = b.transactions[:0], b.scripts[:0]
 }
 
 // replicatesAtOnce reports whether some changes of the batch belong together, so that a replica must

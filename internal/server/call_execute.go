@@ -114,6 +114,10 @@ func (l *loop) preload(index int, b *batch, calls []*call) {
 			l.server.policies.Announce(c.check)
 		case c.several == nil:
 			e.Announce(&c.key)
+			if b.furtherKeys > 0 && c.keys() == 2 && c.command.verb == 0 { // a command with more keys preloads them itself
+				second := l.server.shards.Key(c.key.DB, c.args[c.command.Keys.First+c.command.Keys.Step])
+				e.Announce(&second)
+			}
 		default:
 			announceAll(e, c.several)
 		}

@@ -19,6 +19,10 @@ import (
 func (l *loop) parse(b *batch, c *conn, data []byte) (rest []byte, pending bool, others int) {
 	first, keys, stranger := len(b.calls), b.furtherKeys, c.mustAuthenticate()
 	open := l.areGatesOpen(c)
+	sendsScripts := c.last != nil && c.last.runsScript() // which saves other connections the look
+	if sendsScripts && open && l.takesShortCalls(c) && l.addScripts(b, c, data) {
+		return data, true, 0
+	}
 	for commands := 0; c.life == alive; commands++ {
 		if len(b.calls) == cap(b.calls) || len(c.out) > pauseOutputBytes || stranger && commands == strangerCommands {
 			return data, len(data) > 0 || c.held != nil, others
@@ -30,16 +34,6 @@ func (l *loop) parse(b *batch, c *conn, data []byte) (rest []byte, pending bool,
 			if n := l.addShortTransaction(b, c, data); n > 0 {
 				data = data[n:]
 				continue
-			}
-			if c.last != nil && c.last.runsScript() && len(b.calls) == first {
-				var ran int
-				if data, ran = l.runScripts(b, c, data); ran > 0 {
-					if others += ran; l.spent > turnTime || others >= turnCommands {
-						return data, len(data) > 0, others
-					}
-					open = l.areGatesOpen(c)
-					continue
-				}
 			}
 		}
 		words, n, err := l.next(c, data)
@@ -142,7 +136,7 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, open bool) 
 		return true
 	}
 	switch {
-	case err != nil && l.refusing: // the batch is not executed
+	case err != nil && (l.refusing || l.holds != nil): // the batch is not executed, or has no call of the connection
 		l.countRejection(cmd)
 		l.answerError(c, err)
 	case err != nil:
@@ -276,7 +270,7 @@ func (l *loop) runOverShards(c *conn, cmd *operation, words [][]byte) {
 // runLocal executes a command on the connection itself, or on the whole keyspace.
 func (l *loop) runLocal(c *conn, cmd *operation, words [][]byte) {
 	l.ranSlow = cmd.Slow()
-	if l.holds != nil { // in a pipeline of scripts, each of which has a time of its own
+	if l.holds != nil { // among the scripts of a batch, each of which has a time of its own
 		l.advanceHeld()
 	} else {
 		l.bookedTo = l.server.clock.Uptime()

@@ -5,49 +5,65 @@ import (
 	"github.com/cellserver/cellserver/resp"
 )
 
-// This file runs a pipeline of scripts as one step, as a batch does with calls. So the loop takes the shards, writes a
-// block of the AOF and publishes its figures once for all of them, and fetches the memory of their keys together.
+// This file lets scripts join a batch, if a connection's turn begins with them. Several then share a step. So the loop
+// takes the shards, writes a block of the AOF and publishes its figures once for all of them, and fetches the memory of
+// their keys together. Any other script runs at once, as a step of its own.
 
-// scriptsPerStep is about as many short scripts as run in stepTime. A step may take that long, like one of a task, so that
-// one write answers a usual pipeline. After turnTime its connection counts as heavy all the same.
-const scriptsPerStep = 32
+// scriptsPerTurn is about as many short scripts as run in stepTime. They may take that long, so that one write answers a
+// usual pipeline. After turnTime their connection counts as heavy all the same.
+const scriptsPerTurn = 32
 
-// A parsedScript is EVAL or one of its relatives, still in the input.
-type parsedScript struct {
+// A batchedScript is EVAL or one of its relatives. It stays in its connection's input until it has run.
+type batchedScript struct {
+	entry int // of its connection in the batch
 	words [][]byte
 	bytes int
 }
 
-// runScripts runs the scripts at the start of data, until one ends the connection's turn or is refused. It returns
-// the rest of the input and their number. The connection must take short calls, and have none in the batch.
-func (l *loop) runScripts(b *batch, c *conn, data []byte) (rest []byte, ran int) {
-	var memory [scriptsPerStep]parsedScript
-	scripts, kept, calls := memory[:0], len(b.words), len(b.calls)
-	for ahead := data; len(scripts) < cap(scripts); {
-		cmd, words, n := l.lookAhead(c, ahead)
+// addScripts adds the scripts at the start of data, and reports whether there were any. They are then the whole turn of the
+// connection, which must take short calls.
+func (l *loop) addScripts(b *batch, c *conn, data []byte) bool {
+	for added := range scriptsPerTurn {
+		cmd, words, n := l.lookAhead(c, data)
 		if cmd == nil || !cmd.runsScript() {
-			break
+			return added > 0
 		}
-		scripts, ahead = append(scripts, parsedScript{b.keep(words), n}), ahead[n:]
+		b.scripts, data = append(b.scripts, batchedScript{len(b.entries), b.keep(words), n}), data[n:]
 	}
-	if len(scripts) > 0 {
-		l.ownWords = false
+	return true
+}
+
+// runScripts runs the scripts of a batch. A step takes no further script after stepTime, since other loops may be waiting.
+func (l *loop) runScripts(b *batch) {
+	turn, goesOn := -1, false // the entry whose turn it is
+	for next := 0; next < len(b.scripts); {
 		l.exclusively(l.server.shards.All(), func() {
-			l.preloadScripts(c, scripts)
-			for _, script := range scripts {
-				if !l.admit(b, c, script.words, false, true) {
-					return
+			for began := l.bookedTo; next < len(b.scripts) && l.bookedTo-began < stepTime; next++ {
+				if next%scriptsPerTurn == 0 {
+					l.preloadScripts(b, b.scripts[next:min(next+scriptsPerTurn, len(b.scripts))])
 				}
-				data, ran = data[script.bytes:], ran+1
-				if len(b.calls) > calls || c.life != alive || l.spent > stepTime || len(c.out) > pauseOutputBytes {
-					return
+				script := &b.scripts[next]
+				if script.entry != turn {
+					c := b.entries[script.entry].conn
+					turn, l.spent = script.entry, 0
+					goesOn = l.areGatesOpen(c) && l.takesShortCalls(c) // another connection may have changed that
 				}
+				goesOn = goesOn && l.runBatched(b, script)
 			}
 		})
 	}
-	clear(b.words[kept:])
-	b.words, l.ranSlow = b.words[:kept], false
-	return data, ran
+}
+
+// runBatched reports whether the connection's turn goes on. What does not run is left for its next turn.
+func (l *loop) runBatched(b *batch, script *batchedScript) (goesOn bool) {
+	e := &b.entries[script.entry]
+	c := e.conn
+	if l.ownWords = false; c.life != alive || !l.admit(b, c, script.words, false, true) {
+		return false
+	}
+	e.rest = e.rest[script.bytes:]
+	e.pending, c.heavy, l.ranSlow = len(e.rest) > 0, l.spent > turnTime, false
+	return l.spent < stepTime && len(c.out) <= pauseOutputBytes
 }
 
 // runsScript reports whether a command is EVAL or one of its relatives.
@@ -73,11 +89,11 @@ func (l *loop) lookAhead(c *conn, data []byte) (cmd *operation, words [][]byte, 
 }
 
 // preloadScripts fetches the memory of the scripts' keys, for each of which a script would otherwise wait by itself.
-func (l *loop) preloadScripts(c *conn, scripts []parsedScript) {
+func (l *loop) preloadScripts(b *batch, scripts []batchedScript) {
 	for _, script := range scripts {
 		keys, _, _ := splitKeys(script.words[2:])
 		for _, name := range keys {
-			l.announce(c, name)
+			l.announce(b.entries[script.entry].conn, name)
 		}
 	}
 	l.preloadHeld()

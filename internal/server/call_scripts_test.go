@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestPipelinesOfScriptsAgreeWithGeneralPath(t *testing.T) {
@@ -28,11 +29,11 @@ func TestPipelinesOfScriptsAgreeWithGeneralPath(t *testing.T) {
 			script = append(script, scripts[random.IntN(len(scripts))])
 		}
 	}
-	expectSameAsInline(t, slices.Concat(script, []string{"RESET"}, slices.Repeat(scripts[:1], 3*scriptsPerStep)))
+	expectSameAsInline(t, slices.Concat(script, []string{"RESET"}, slices.Repeat(scripts[:1], 3*scriptsPerTurn)))
 }
 
 // Looking ahead must leave the input as it is, whatever follows a script and wherever it is cut.
-func TestRunScriptsTakesOnlyWholeScripts(t *testing.T) {
+func TestOnlyWholeScriptsJoinBatch(t *testing.T) {
 	s := newStage(t)
 	c, _ := s.join()
 	const inline = "ECHO \"a\\x41\"\r\n"
@@ -40,28 +41,58 @@ func TestRunScriptsTakesOnlyWholeScripts(t *testing.T) {
 	for _, next := range []string{"", "*0\r\n", "*-1\r\n", "*3\r\n:1\r\n", encodeLines("PING"), encodeLines("EVAL return")} {
 		input := script + next + inline
 		for cut := range len(input) + 1 {
-			data, want := []byte(input[:cut]), min(1, cut/len(script))
-			rest, ran := s.runScripts(newBatch(1), c, data)
-			if c.flush(); string(data) != input[:cut] || ran != want || len(rest) != cut-want*len(script) {
-				t.Fatalf("of %q, %d scripts ran, and %q is left of %q", input[:cut], ran, rest, data)
+			b, data := new(batch), []byte(input[:cut])
+			if s.addScripts(b, c, data); string(data) != input[:cut] || len(b.scripts) != min(1, cut/len(script)) {
+				t.Fatalf("%q has become %q, and %d scripts", input[:cut], data, len(b.scripts))
 			}
 		}
 	}
 }
 
-// The scripts of a pipeline share a step, but not its time: a key that one of them lets expire is gone for the next.
-func TestEachScriptOfPipelineHasItsTime(t *testing.T) {
+// A script waits in the batch while the next connections have their turns, and must heed what those do.
+func TestBatchedScriptMeetsWhatOthersDid(t *testing.T) {
+	for other, want := range map[string]string{"PING": ":1\r\n", "CLIENT PAUSE 3600000 WRITE": "", "CLIENT KILL TYPE normal": ""} {
+		s := newStage(t)
+		c, transport := s.join()
+		second, _ := s.join()
+		s.ask(c, "EVAL", "return", "0")
+		transport.got.Reset()
+		s.say(c, encode("EVAL", "return redis.call('INCR', 'n')", "0"))
+		s.say(second, encodeLines(other))
+		s.rest()
+		if got, keys := transport.got.String(), s.shard.Engine().Len(0); got != want || keys != min(1, len(want)) {
+			t.Errorf("beside %s, the script answers %q and leaves %d keys", other, got, keys)
+		}
+	}
+}
+
+// The scripts of a batch share a step, but not its time.
+func TestEachScriptOfBatchHasItsTime(t *testing.T) {
 	s := newStage(t)
 	c, _ := s.join()
-	s.runScripts(newBatch(1), c, []byte(encodeLines("EVAL return 0")))
-	first := s.now
-	c.flush()
 	s.exclusively(s.server.shards.All(), func() {
-		s.bookedTo += 1e9
+		first := s.shard.Engine().Now()
+		s.bookedTo += time.Second
 		s.runLocal(c, s.server.commands.named([]byte("eval")), wordsOf("EVAL return 0"))
-		if got := s.shard.Engine().Now() - first; got < 1e9 {
-			t.Errorf("after a script of a second, the next one is only %d ns later", got)
+		if got := time.Duration(s.shard.Engine().Now() - first); got != time.Second {
+			t.Errorf("after a script of a second, the next one is %v later", got)
 		}
 	})
 	c.flush()
+}
+
+// A slow script ends its connection's turn, and the rest of the pipeline runs in later ones.
+func TestSlowScriptEndsTurn(t *testing.T) {
+	s := newStage(t)
+	c, transport := s.join()
+	s.ask(c, "EVAL", "return", "0")
+	transport.got.Reset()
+	slow := fmt.Sprintf("local began = os.clock() while os.clock() - began < %g do end return 1", 2*stepTime.Seconds())
+	s.say(c, strings.Repeat(encode("EVAL", slow, "0"), 3))
+	if s.turn(); transport.got.String() != ":1\r\n" || !c.heavy {
+		t.Errorf("the first turn answers %q, and is heavy: %t", transport.got.String(), c.heavy)
+	}
+	if s.rest(); transport.got.String() != ":1\r\n:1\r\n:1\r\n" {
+		t.Errorf("all turns answer %q", transport.got.String())
+	}
 }

@@ -29,9 +29,11 @@ func (l *loop) addShortTransaction(b *batch, c *conn, data []byte) (n int) {
 	}
 	first, words, requests, keys, last := len(b.calls), len(b.words), len(b.requests), b.furtherKeys, c.last
 	rest := data[len(multiCommand):]
-	for n := 1; n > 0; rest = rest[n:] {
-		rest = l.addShortCalls(b, c, rest)
-		n = l.addOnOneKey(b, c, rest)
+	for before := 0; len(rest) != before && !startsWithCommand(rest, execCommand); {
+		before = len(rest)
+		if rest = l.addShortCalls(b, c, rest); len(rest) == before {
+			rest = rest[l.addOnOneKey(b, c, rest):]
+		}
 	}
 	calls := b.calls[first:]
 	if len(calls) > 0 && startsWithCommand(rest, execCommand) && l.areTogether(calls) {
@@ -53,7 +55,7 @@ func (l *loop) addShortTransaction(b *batch, c *conn, data []byte) (n int) {
 // addOnOneKey adds the command at the start of data, and returns its length. It returns 0 unless that is a command
 // such as INCR or GET, which has one key and is certain to pass the gates.
 func (l *loop) addOnOneKey(b *batch, c *conn, data []byte) (n int) {
-	if len(b.calls) == cap(b.calls) || startsWithCommand(data, execCommand) {
+	if len(b.calls) == cap(b.calls) {
 		return 0
 	}
 	cmd, words, n := l.lookAhead(c, data)
@@ -112,18 +114,24 @@ func (l *loop) areTogether(calls []call) bool {
 // reply, it puts those to MULTI and to the queued commands, and the head of EXEC's.
 func (l *loop) finishTransactions(b *batch) {
 	head := resp.Writer{Buf: l.outputs.take()}
-	calls := 0
-	for _, t := range b.transactions {
-		head.Buf = append(head.Buf[:0], "+OK\r\n"...)
-		for range t.calls {
-			head.Buf = append(head.Buf, "+QUEUED\r\n"...)
+	calls, noted := 0, 0
+	for i, t := range b.transactions {
+		if i == 0 || t.calls != b.transactions[i-1].calls {
+			head.Buf = append(head.Buf[:0], "+OK\r\n"...)
+			for range t.calls {
+				head.Buf = append(head.Buf, "+QUEUED\r\n"...)
+			}
+			head.Array(t.calls)
 		}
-		head.Array(t.calls)
 		first := &b.calls[t.first]
 		first.reply = slices.Insert(first.reply, 0, head.Buf...)
 		calls += t.calls
-		first.conn.noteCalls(l.server.short[shortMulti], 1)
-		first.conn.noteCalls(l.server.short[shortExec], 1)
+		next := i + 1
+		if isUsersLast := next == len(b.transactions) || b.calls[b.transactions[next].first].conn.user != first.conn.user; isUsersLast {
+			first.conn.noteCalls(l.server.short[shortMulti], next-noted)
+			first.conn.noteCalls(l.server.short[shortExec], next-noted)
+			noted = next
+		}
 	}
 	l.outputs.give(head.Buf)
 	l.book(l.server.short[shortMulti], len(b.transactions), 0)

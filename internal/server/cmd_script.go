@@ -40,7 +40,6 @@ func (r *scriptRun) Call(words [][]byte, version int) []byte {
 		l.client.noteRejection(cmd, err)
 		w.Error(err.Error())
 	} else {
-		l.bookedTo = l.server.clock.Uptime() // what was before is the script's own time
 		l.carryOut(&r.session, cmd, words, w)
 		l.feedScripted(r.session.db, cmd, words)
 		if l.room.trial.HasFailed() {
@@ -89,6 +88,7 @@ func (l *loop) judgeScripted(r *scriptRun, words [][]byte) (*operation, error) {
 func (r *scriptRun) Yield() (ran time.Duration) {
 	l := r.loop
 	now := l.server.clock.Uptime()
+	l.bookedTo = now // so the next command's time has some microseconds of the script's own at most
 	if now < r.yieldAt {
 		if !r.isBusy && r.yieldAt != math.MaxInt64 {
 			l.server.progress.Excuse() // a stall counts from busy-reply-threshold
@@ -98,7 +98,8 @@ func (r *scriptRun) Yield() (ran time.Duration) {
 	r.isBusy = true
 	l.server.busy.Store(true)
 	l.busyPass(0)
-	r.yieldAt = l.server.clock.Uptime() + busyEvery
+	l.bookedTo = l.server.clock.Uptime()
+	r.yieldAt = l.bookedTo + busyEvery
 	return now - r.began
 }
 

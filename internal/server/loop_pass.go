@@ -49,6 +49,7 @@ func (l *loop) beginBatch() *batch {
 }
 
 func (l *loop) endBatch(b *batch) {
+	l.runScripts(b)
 	l.execute(b)
 	if len(l.feed) > 0 {
 		l.shareFeed()

@@ -13,7 +13,7 @@ import (
 // The command's time runs from the end of the previous command in the step, or else from the beginning of the step, so the
 // clock is read only once per command. A command that runs others, as EXEC does, includes their time.
 func (l *loop) carryOut(s *session, cmd *operation, words [][]byte, w *resp.Writer) {
-	began := l.bookedTo
+	began, spentBefore := l.bookedTo, l.spent
 	if cmd.local == nil && cmd.own == nil {
 		l.carryOutKeyed(s, cmd, words, w)
 	} else {
@@ -30,7 +30,7 @@ func (l *loop) carryOut(s *session, cmd *operation, words [][]byte, w *resp.Writ
 	}
 	l.bookedTo = l.server.clock.Uptime()
 	spent := l.bookedTo - began
-	l.spent += spent
+	l.spent = spentBefore + spent // which has the time of the commands that this one has run
 	if task := l.client.task; task != nil {
 		task.book(spent) // it has only begun, and is counted when it is done
 	} else {
@@ -39,8 +39,8 @@ func (l *loop) carryOut(s *session, cmd *operation, words [][]byte, w *resp.Writ
 }
 
 func (l *loop) carryOutKeyed(s *session, cmd *operation, words [][]byte, w *resp.Writer) {
-	one := &l.single // one of its own would have to be allocated
-	*one = call{conn: l.client, command: cmd, key: l.server.shards.Key(s.db, words[cmd.Keys.First]), args: words}
+	one := &l.single // one of its own would have to be allocated. It is reused as the calls of a batch are
+	one.conn, one.command, one.key, one.args = l.client, cmd, l.server.shards.Key(s.db, words[cmd.Keys.First]), words
 	if cmd.decide != nil {
 		one.limit, one.quantity, one.err = limitOfCall(cmd, words)
 		l.server.noteCalendar(&one.limit)
@@ -56,7 +56,7 @@ func (l *loop) carryOutKeyed(s *session, cmd *operation, words [][]byte, w *resp
 	if cmd.isChange(s != &l.client.session) && w.Buf[start] != '-' {
 		l.hasChanged = true
 	}
-	*one = call{}
+	one.conn, one.key.Bytes, one.args, one.several, one.check, one.err = nil, nil, nil, nil, nil, nil
 }
 
 // answer appends the reply to a command that runs outside a batch, unless the client wants none. Anything pushed to the

@@ -99,30 +99,51 @@ func (l *loop) bookOne(c *conn, cmd *operation, words [][]byte, spent time.Durat
 	l.noteLatency(cmd.Slow(), spent)
 }
 
+// A share is the calls of one command and user in a batch.
+type share struct {
+	command     *operation
+	conn        *conn // any of theirs
+	calls, keys int
+}
+
 // bookBatch counts the calls of a batch and divides its time among them.
 func (l *loop) bookBatch(b *batch) {
-	keys := len(b.calls) + b.furtherKeys
-	anySlow := false
+	shares := make([]share, 0, 8)
 	for first := 0; first < len(b.calls); {
 		cmd, c, end := b.calls[first].command, b.calls[first].conn, first+1
 		for end < len(b.calls) && b.calls[end].command == cmd && (b.calls[end].conn == c || b.calls[end].conn.user == c.user) {
 			end++
 		}
-		if cmd != nil {
-			keysOfRun := end - first
-			if b.furtherKeys > 0 {
-				keysOfRun = keysOf(b.calls[first:end])
-			}
-			l.book(cmd, end-first, b.spent*time.Duration(keysOfRun)/time.Duration(keys))
-			c.noteCalls(cmd, end-first)
-			anySlow = anySlow || cmd.Slow()
+		run := share{cmd, c, end - first, end - first}
+		if b.furtherKeys > 0 {
+			run.keys = keysOf(b.calls[first:end])
 		}
-		first = end
+		if first = end; cmd != nil {
+			shares = withShare(shares, run)
+		}
+	}
+	keys, anySlow := len(b.calls)+b.furtherKeys, false
+	for _, s := range shares {
+		l.book(s.command, s.calls, b.spent*time.Duration(s.keys)/time.Duration(keys))
+		s.conn.noteCalls(s.command, s.calls)
+		anySlow = anySlow || s.command.Slow()
 	}
 	if l.server.isSlow(b.spent) {
 		l.logSlowCalls(b, keys)
 	}
 	l.noteLatency(anySlow, b.spent)
+}
+
+// withShare adds a run of calls to one of the last shares if it can, so that commands which alternate are booked once.
+func withShare(shares []share, run share) []share {
+	const lookBack = 4
+	for i := max(0, len(shares)-lookBack); i < len(shares); i++ {
+		if s := &shares[i]; s.command == run.command && s.conn.user == run.conn.user {
+			s.calls, s.keys = s.calls+run.calls, s.keys+run.keys
+			return shares
+		}
+	}
+	return append(shares, run)
 }
 
 // keys returns a call's number of keys: its share of the batch's work.

@@ -146,16 +146,30 @@ func parseExponent(text string) (exponent int, ok bool) {
 // scale sets x to mantissa · 10^exponent, rounded once. It returns false at once if that is far out
 // of range, which bounds the size of the power.
 func scale(x *big.Float, mantissa *big.Int, exponent int) bool {
-	length := float64(mantissa.BitLen()) + float64(exponent)*math.Log2(10)
+	length := float64(mantissa.BitLen()) + float64(exponent)*(math.Ln10/math.Ln2)
 	if length > maxExponent+2 || length < minExponent-2 {
 		return false
 	}
-	power := new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(max(exponent, -exponent))), nil)
-	exact, factor := new(big.Float).SetInt(mantissa), new(big.Float).SetInt(power)
+	exact, factor := new(big.Float).SetInt(mantissa), powerOfTen(max(exponent, -exponent))
 	if exponent < 0 {
 		x.Quo(exact, factor)
 	} else {
 		x.Mul(exact, factor)
 	}
 	return true
+}
+
+// smallPowers are the powers of ten for the numbers that Format writes. Nobody changes them.
+var smallPowers = func() (powers [decimals + 1]*big.Float) {
+	for i, power := 0, uint64(1); i < len(powers); i, power = i+1, power*10 {
+		powers[i] = new(big.Float).SetUint64(power)
+	}
+	return powers
+}()
+
+func powerOfTen(exponent int) *big.Float {
+	if exponent < len(smallPowers) {
+		return smallPowers[exponent]
+	}
+	return new(big.Float).SetInt(new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(exponent)), nil))
 }

@@ -1,9 +1,28 @@
 package longdouble
 
 import (
+	"math/big"
+	"math/rand/v2"
 	"strings"
 	"testing"
 )
+
+func TestDecimalsAreThoseOfPackageBig(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 20_000 {
+		word := random.Uint64() << random.IntN(64) // short ones lie halfway between two decimals
+		if random.IntN(10) == 0 {
+			word = ^(word >> 58) // and these round up to a whole number
+		}
+		x := new(big.Float).SetUint64(word)
+		if x.SetMantExp(x, 4-random.IntN(72)); random.IntN(2) == 0 {
+			x.Neg(x)
+		}
+		if got, want := string(withDecimals(x)), x.Text('f', decimals); got != want {
+			t.Fatalf("%s, want %s", got, want)
+		}
+	}
+}
 
 // TestSums has what INCRBYFLOAT prints in Redis on x86-64.
 func TestSums(t *testing.T) {
