@@ -55,3 +55,13 @@ func TestStockClientDecidesButDoesNotCache(t *testing.T) {
 		t.Errorf("a plain GET: %v", err)
 	}
 }
+
+func TestTrackedReadInWholeTransactionIsRefused(t *testing.T) {
+	s := newStage(t)
+	c, transport := s.join()
+	s.say(c, encodeLines("CLIENT TRACKING ON", "MULTI", "GET k", "EXEC"))
+	s.rest()
+	if got, want := transport.got.String(), "+OK\r\n+OK\r\n-"+errTrackedRead.Error()+"\r\n-"+errExecAborted+"\r\n"; got != want {
+		t.Errorf("%q, want %q", got, want)
+	}
+}
