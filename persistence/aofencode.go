@@ -18,8 +18,9 @@ const (
 	// blockBytes is the size from which a block is closed between two steps.
 	blockBytes = 256 << 10
 	// splitBlockBytes is the size at which a block is closed within a step, of which a crash can then
-	// leave a part. One more command fits: a key of MaxKeyBytes with a value of MaxStringBytes.
-	splitBlockBytes = 2 * blockBytes
+	// leave a part. A step of blockBytes fits after the largest block and after SharedBytes of smaller steps.
+	// Below maxBlockBytes, one more command fits: a key of MaxKeyBytes with a value of MaxStringBytes.
+	splitBlockBytes = 3 * blockBytes
 	// maxBlockBytes is the longest block that a reader accepts.
 	maxBlockBytes = 1 << 20
 )

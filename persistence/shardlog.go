@@ -83,8 +83,14 @@ func AppendTogether(shards []*ShardLog, nowNanos int64) {
 	}
 }
 
-// Append gives the log everything collected, at once.
-func (s *ShardLog) Append() { s.log.Append(&s.batch) }
+// SharedBytes bounds what steps collect together. One that begins below it is as safe as in a block of its own.
+const SharedBytes = 64 << 10
+
+// Collected returns about how many bytes the log has yet to get.
+func (s *ShardLog) Collected() int { return s.batch.bytes() }
+
+// Append gives the log everything collected, at once, and returns the log's position after it.
+func (s *ShardLog) Append() (position uint64) { return s.log.Append(&s.batch) }
 
 // FlushIfFull has the log write what was collected if that is a megabyte or so, and waits for it. It
 // bounds the memory of a caller that has very many effects in one pass.

@@ -11,6 +11,9 @@
 // run costs no setup. No script sees what another has done: globals and libraries are read-only, and settings (RESP
 // version, cjson's options) are reset before each run. Only the state of math.random carries over, as in Redis.
 //
+// So code has the libraries as constants (builtins.go), and each run reuses the memory of the last one's first tables,
+// numbers and strings (reuse.go, values.go). No Lua value, and no string taken from one, may be kept beyond its run.
+//
 // # The machine
 //
 // The Lua machine is github.com/yuin/gopher-lua. It differs from Lua 5.1 in
@@ -28,9 +31,9 @@
 // Before each instruction the machine checks its context for whether to go on: that is our hook (guard.go). The hook
 // sees [Runtime.Kill] at once, and looks at how much memory the process has from the system. That takes a microsecond,
 // so a script has a credit between two looks: each instruction is charged with the most that it can take, and a library
-// function asks before it takes memory, or works for long. A script ends with an error when it is killed, when a string
+// function asks before it takes memory, or works for long. A run that is too brief to have taken much needs no look. A script ends with an error when it is killed, when a string
 // passes [Options].MaxStringBytes, when the process would grow by MaxGrowthBytes, or when a stack, a pattern, a nesting
-// or the script itself passes the limits in limits.go. Time is not checked here: the server decides how long a script
+// or the script itself passes the limits in limits.go. Time is not limited here: the server decides how long a script
 // may run, and calls Kill.
 //
 // The Go runtime keeps the memory of a large script as garbage, for minutes if the server is idle: [Runtime.Run] tells

@@ -41,6 +41,8 @@ type call struct {
 	shard   int
 	mute    bool // CLIENT REPLY OFF or SKIP: the client wants no reply
 
+	beginsTransaction bool // false again when the batch is finished
+
 	limit    gcra.Limit // if the command has decide
 	quantity int64
 	err      error // what was wrong with the arguments: the reply

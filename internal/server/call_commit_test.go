@@ -1,8 +1,13 @@
 package server
 
 import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cellserver/cellserver/persistence"
 )
@@ -18,19 +23,16 @@ func (t notingTransport) Write(p []byte) (int, error) {
 	return t.scripted.Write(p)
 }
 
-// TestBatchesShareAWrite: the batches of a pass share writes to the AOF, and no reply leaves before
-// the write with its change.
-func TestBatchesShareAWrite(t *testing.T) {
-	const connections = batchesPerWrite + 2
-	l, conns := newScriptedLoop(t, connections, batchCalls, 1_000_000)
-	s, config := l.server, *l.server.config()
+// withAOF gives a server that does not run an AOF, and returns it with its folder.
+func withAOF(t *testing.T, s *Server) (aof *persistence.Log, dir string) {
+	config := *s.config()
 	config.AppendOnly, config.Dir = true, t.TempDir()
 	s.store.SetLoading(false)
 	if err := s.store.ApplyAppendOnly(&config); err != nil {
 		t.Fatal(err)
 	}
-	aof := s.store.AOF()
-	defer aof.Close()
+	aof = s.store.AOF()
+	t.Cleanup(func() { aof.Close() })
 	rewrite, err := aof.Rewrite(persistence.RDBHeader{})
 	if err == nil {
 		err = rewrite.Finish(nil)
@@ -38,6 +40,54 @@ func TestBatchesShareAWrite(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return aof, filepath.Join(config.Dir, config.AppendDirname)
+}
+
+// However much a batch writes, no block of the AOF ends within one of its transactions or scripts. A crash could
+// otherwise leave half of one.
+func TestBlocksEndBetweenSteps(t *testing.T) {
+	const steps, keysOfStep = 18, 7
+	for name, step := range map[string]func(i int) string{
+		"transactions": func(i int) string {
+			input := encodeLines("MULTI")
+			for j := range keysOfStep {
+				input += encodeLines(fmt.Sprintf("SETRANGE part:%d:%d 16000 x", i, j))
+			}
+			return input + encodeLines("EXEC")
+		},
+		"scripts": func(i int) string {
+			return encode("EVAL", fmt.Sprintf("for j = 1, %d do redis.call('SETRANGE', 'part:%d:' .. j, 16000, 'x') end", keysOfStep, i), "0")
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) { // in which no step ends for its time
+			s := newStage(t)
+			_, dir := withAOF(t, s.server)
+			c, _ := s.join()
+			s.ask(c, "EVAL", "return", "0")
+			for i := range steps {
+				s.say(c, step(i))
+			}
+			s.rest()
+			files, _ := filepath.Glob(filepath.Join(dir, "*.incr.aof"))
+			written, err := os.ReadFile(slices.Max(files))
+			if keys := bytes.Count(written, []byte("part:")); err != nil || keys != steps*keysOfStep {
+				t.Fatalf("%s: the AOF has %d keys: %v", name, keys, err)
+			}
+			for block := range bytes.SplitSeq(written, []byte("#cellserver ")) {
+				if keys := bytes.Count(block, []byte("part:")); keys%keysOfStep != 0 {
+					t.Errorf("%s: a block has %d keys, where each step has %d", name, keys, keysOfStep)
+				}
+			}
+		})
+	}
+}
+
+// TestBatchesShareAWrite: the batches of a pass share writes to the AOF, and no reply leaves before
+// the write with its change.
+func TestBatchesShareAWrite(t *testing.T) {
+	const connections = batchesPerWrite + 2
+	l, conns := newScriptedLoop(t, connections, batchCalls, 1_000_000)
+	aof, _ := withAOF(t, l.server)
 	var written []uint64 // batches in the AOF, at each reply
 	for _, c := range conns {
 		c.transport = notingTransport{c.transport.(*scripted), func() { written = append(written, aof.Stats().Records/batchCalls) }}

@@ -90,6 +90,9 @@ func (l *loop) executeOn(index int, b *batch) {
 		for _, c := range calls {
 			switch {
 			case b.staged:
+				if c.beginsTransaction {
+					b.position.Include(on.BeginStep())
+				}
 				l.stage(c, e)
 			case c.mute:
 				l.apply(c, e, c.conn.version, nil)

@@ -38,7 +38,7 @@ func (l *loop) runScripts(b *batch) {
 	turn, goesOn := -1, false // the entry whose turn it is
 	for next := 0; next < len(b.scripts); {
 		l.exclusively(l.server.shards.All(), func() {
-			for began := l.bookedTo; next < len(b.scripts) && l.bookedTo-began < stepTime; next++ {
+			for began, hasRoom := l.bookedTo, true; next < len(b.scripts) && hasRoom; next++ {
 				if next%scriptsPerTurn == 0 {
 					l.preloadScripts(b, b.scripts[next:min(next+scriptsPerTurn, len(b.scripts))])
 				}
@@ -49,6 +49,7 @@ func (l *loop) runScripts(b *batch) {
 					goesOn = l.areGatesOpen(c) && l.takesShortCalls(c) // another connection may have changed that
 				}
 				goesOn = goesOn && l.runBatched(b, script)
+				hasRoom = l.bookedTo-began < stepTime && l.server.shards.MayShareStep()
 			}
 		})
 	}

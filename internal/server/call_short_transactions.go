@@ -8,7 +8,7 @@ import (
 	"github.com/cellserver/cellserver/resp"
 )
 
-// This file lets a transaction of short calls join a batch. A batch executes a connection's calls on
+// This file lets a transaction of short calls and of commands on one key join a batch. A batch executes a connection's calls on
 // one shard in order, at one time and with no other command between them, which is all that EXEC
 // promises. So if the whole transaction has arrived, nothing needs to be queued, and no shard taken.
 
@@ -38,7 +38,7 @@ func (l *loop) addShortTransaction(b *batch, c *conn, data []byte) (n int) {
 	calls := b.calls[first:]
 	if len(calls) > 0 && startsWithCommand(rest, execCommand) && l.areTogether(calls) {
 		b.transactions = append(b.transactions, shortTransaction{first, len(calls)})
-		b.staged, c.last = true, l.server.short[shortExec]
+		b.staged, calls[0].beginsTransaction, c.last = true, true, l.server.short[shortExec]
 		return len(data) - len(rest) + len(execCommand)
 	}
 	for i := range calls {
@@ -124,7 +124,7 @@ func (l *loop) finishTransactions(b *batch) {
 			head.Array(t.calls)
 		}
 		first := &b.calls[t.first]
-		first.reply = slices.Insert(first.reply, 0, head.Buf...)
+		first.reply, first.beginsTransaction = slices.Insert(first.reply, 0, head.Buf...), false
 		calls += t.calls
 		next := i + 1
 		if isUsersLast := next == len(b.transactions) || b.calls[b.transactions[next].first].conn.user != first.conn.user; isUsersLast {

@@ -35,7 +35,8 @@
 // clients could see half of the command done.
 //
 // EXEC is one step over the shards of its commands and of the watched keys. A script is one step over all shards, because the keys it
-// uses are known only while it runs. It runs on the loop of the client that called it. Once it has run for busy-reply-threshold, that
+// uses are known only while it runs. It runs on the loop of the client that called it, and may share its step with the
+// other scripts of a batch (call_scripts.go). Once it has run for busy-reply-threshold, that
 // loop serves its connections whenever the script yields, and the others serve theirs while they wait for their shards; nearly every
 // command is answered BUSY then (loop_busy.go). What a loop knows about the command it interrupts is its [execution], which it puts
 // aside for that time.

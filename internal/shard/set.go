@@ -172,6 +172,17 @@ func (s *Set) LogTogether(shards []int, nowNanos int64) {
 	}
 }
 
+// MayShareStep reports whether LogTogether would still keep a further step over all shards whole. The caller must have them.
+func (s *Set) MayShareStep() bool {
+	bytes := 0
+	for _, shard := range s.shards {
+		if shard.journal != nil {
+			bytes += shard.journal.Collected()
+		}
+	}
+	return bytes < persistence.SharedBytes
+}
+
 // HandOver is Shard.HandOver for all shards. The caller must have them.
 func (s *Set) HandOver(nowNanos int64) {
 	s.LogTogether(s.all, nowNanos)

@@ -134,6 +134,15 @@ func (s *Shard) HandOver(nowNanos int64) (position Position) {
 	return position
 }
 
+// BeginStep keeps a crash from dividing the changes that follow, however much was changed before them. It returns
+// the position after those earlier changes, if HandOver will not include them.
+func (s *Shard) BeginStep() (position Position) {
+	if s.journal != nil && s.journal.Collected() >= persistence.SharedBytes {
+		position.Log = s.journal.Append()
+	}
+	return position
+}
+
 // CountChanges brings Set.Changes up to date with the shard.
 func (s *Shard) CountChanges() {
 	if changes := s.Engine().Stats().Changes; changes != s.counted {
