@@ -152,7 +152,9 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, open bool) 
 		l.runUsageInSteps(c, cmd, words)
 	case cmd.keyed != nil:
 		key := l.server.shards.Key(c.db, words[cmd.Keys.First])
-		if l.oneShard(cmd, words, key) {
+		hasSeveralKeys := cmd.Keys.First != cmd.Keys.Last && cmd.parse == nil
+		staysOutside := hasSeveralKeys && l.ranOverShards && !behindCalls && l.looks == nil
+		if !staysOutside && l.oneShard(cmd, words, key) {
 			l.addKeyed(b, c, cmd, words, key)
 			l.markLooking(b)
 			break
@@ -259,9 +261,8 @@ func (l *loop) addKeyed(b *batch, c *conn, cmd *operation, words [][]byte, key e
 
 // runOverShards executes a command whose keys belong to several shards, as one step over all of them.
 func (l *loop) runOverShards(c *conn, cmd *operation, words [][]byte) {
-	l.ranSlow = cmd.Slow()
 	l.bookedTo = l.server.clock.Uptime()
-	l.client = c
+	l.client, l.ranOverShards = c, true
 	l.answer(c, func(w *resp.Writer) {
 		l.exclusively(l.shardsOf(cmd, words), func() { l.carryOut(&c.session, cmd, words, w) })
 	})

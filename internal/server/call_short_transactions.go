@@ -24,7 +24,7 @@ type shortTransaction struct{ first, calls int }
 // and leaves the batch as it was, unless all its commands are short calls or have one key, are on one
 // shard and fit into the batch. The connection must take short calls.
 func (l *loop) addShortTransaction(b *batch, c *conn, data []byte) (n int) {
-	if !startsWithCommand(data, multiCommand) || !l.takesShortTransaction(c) {
+	if !startsWithCommand(data, multiCommand) || l.ranOverShards || !l.takesShortTransaction(c) {
 		return 0
 	}
 	first, words, requests, keys, last := len(b.calls), len(b.words), len(b.requests), b.furtherKeys, c.last

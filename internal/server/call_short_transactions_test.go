@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -141,7 +142,7 @@ func TestTurnGoesOnAfterTransaction(t *testing.T) {
 	if got := strings.Count(transport.got.String(), "*5"); got != 16 {
 		t.Errorf("%d of 16 transactions are answered in one turn", got)
 	}
-	for queued, ends := range map[string]bool{"EXPIRE k 60": false, "EVAL return 0": false, "KEYS *": true, "KEYS *\r\nEVAL return 0": true} {
+	for queued, ends := range map[string]bool{"EXPIRE k 60": false, "MSET a 1 b 1": false, "EVAL return 0": false, "KEYS *": true, "KEYS *\r\nEVAL return 0": true} {
 		s.say(c, "MULTI\r\n"+queued+"\r\n")
 		s.rest()
 		s.admit(newBatch(1), c, wordsOf("EXEC"), false, false)
@@ -179,6 +180,35 @@ func TestShortTransactionReachesReplicasAtOnce(t *testing.T) {
 		}
 		if !fits("*[MULTI]*{u}1*", stream) || strings.Contains(stream, "[EXEC]") || replica.next() != "[EXEC]" {
 			t.Error(stream)
+		}
+	})
+}
+
+// Commands and transactions whose keys are sometimes in one shard, and sometimes in two, do not each cost a write.
+func TestPipelineOverShardsTakesFewWrites(t *testing.T) {
+	parallel(t)
+	inFakeTime(t, func(t *testing.T) { // in which no turn ends for its time
+		s := startServer(t, func(c *Config) { c.Shards = 2 })
+		c := dial(t, s)
+		writes := func() (n int) {
+			fmt.Sscan(strings.SplitAfter(c.run("INFO stats"), "total_writes_processed:")[1], &n)
+			return n
+		}
+		for _, form := range [][]string{{"MSET a# 1 b# 1"}, {"MULTI", "INCR a#", "INCR b#", "EXEC"}} {
+			var lines []string
+			for i := range 30 {
+				for _, line := range form {
+					lines = append(lines, strings.ReplaceAll(line, "#", fmt.Sprint(i)))
+				}
+			}
+			before := writes()
+			c.send(encodeLines(lines...))
+			for range lines {
+				c.reply()
+			}
+			if got := writes() - before; got > 3 {
+				t.Errorf("%q took %d writes, with that of INFO", form, got)
+			}
 		}
 	})
 }

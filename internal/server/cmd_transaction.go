@@ -50,7 +50,9 @@ func exec(l *loop, c *conn, _ [][]byte, w *resp.Writer) {
 		w.Error(errExecAborted)
 	default:
 		c.noteDecision()
-		l.exclusively(l.shardsOfTransaction(c, make([]int, 0, 8)), func() {
+		shards := l.shardsOfTransaction(c, make([]int, 0, 8))
+		l.ranOverShards = l.ranOverShards || len(shards) > 1
+		l.exclusively(shards, func() {
 			hasChanged := l.watchedChanged(c)
 			l.unwatchHeld(c)
 			if hasChanged {
@@ -90,7 +92,7 @@ func (l *loop) runQueued(c *conn, transaction *transaction, w *resp.Writer) {
 			w.Error(err.Error())
 			continue
 		}
-		l.ranSlow = queued.command.Slow()
+		l.ranSlow = queued.command.Slow() && queued.command.keyed == nil // as in a batch, only the time counts for one on keys
 		l.carryOut(&c.session, queued.command, queued.words, w)
 		ranSlow = ranSlow || l.ranSlow
 		if l.monitored {

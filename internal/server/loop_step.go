@@ -95,13 +95,9 @@ func (l *loop) shardsOf(cmd *operation, words [][]byte) []int {
 
 // shardsOfKeys returns the shards of every step-th word, each once.
 func (l *loop) shardsOfKeys(words [][]byte, step int) []int {
-	var shards []int
-	seen := make([]bool, len(l.server.loops))
-	for i := 0; i < len(words); i += step {
-		if shard := l.server.shards.OfKey(words[i]); !seen[shard] {
-			seen[shard] = true
-			shards = append(shards, shard)
-		}
+	shards := make([]int, 0, 4)
+	for i := 0; i < len(words) && len(shards) < l.server.shards.Count(); i += step {
+		shards = withShard(shards, l.server.shards.OfKey(words[i]))
 	}
 	return shards
 }
