@@ -2,7 +2,7 @@
 // figures of docs/performance.md, and prints them as Markdown.
 //
 //	go run ./bench/compare               # CPU time of CL.THROTTLE
-//	go run ./bench/compare shapes        # the same in transactions and scripts, and on new connections
+//	go run ./bench/compare shapes        # the same in transactions and scripts, and on new connections; other traffic
 //	go run ./bench/compare deployed      # what a user, TLS, a replica and the AOF add to that
 //	go run ./bench/compare shards        # several shards beside separate servers, and peers with I/O threads
 //	go run ./bench/compare latency       # latency against offered load, for the plot
@@ -84,6 +84,10 @@
 //	script-1, script-16   EVALSHA of a script that only makes the call, in pipelines of 1 and of 16
 //	connect               a new connection for each call, ten at once; accepting and closing it count
 //	handshake             the same, with a round trip each for AUTH and SELECT before the call
+//
+// With -traffic, the rows are instead those of a folder such as bench/traffic, and the peer is Redis without
+// a module. Both servers have their default settings, or with -bare no persistence. They are emptied before
+// each row, and every caller then makes one call. A reply is checked only for being no error.
 //
 // # Mode shards
 //

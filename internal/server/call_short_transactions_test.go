@@ -194,11 +194,11 @@ func TestPipelineOverShardsTakesFewWrites(t *testing.T) {
 			fmt.Sscan(strings.SplitAfter(c.run("INFO stats"), "total_writes_processed:")[1], &n)
 			return n
 		}
-		for _, form := range [][]string{{"MSET a# 1 b# 1"}, {"MULTI", "INCR a#", "INCR b#", "EXEC"}} {
+		for _, form := range [][]string{{"MSET a 1 b# 1"}, {"MULTI", "INCR a", "INCR b#", "EXEC"}} {
 			var lines []string
 			for i := range 30 {
 				for _, line := range form {
-					lines = append(lines, strings.ReplaceAll(line, "#", fmt.Sprint(i)))
+					lines = append(lines, strings.ReplaceAll(line, "#", fmt.Sprint(i*i*i)))
 				}
 			}
 			before := writes()
@@ -206,7 +206,7 @@ func TestPipelineOverShardsTakesFewWrites(t *testing.T) {
 			for range lines {
 				c.reply()
 			}
-			if got := writes() - before; got > 3 {
+			if got := writes() - before; got < 2 || got > 3 {
 				t.Errorf("%q took %d writes, with that of INFO", form, got)
 			}
 		}

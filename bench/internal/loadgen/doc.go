@@ -16,6 +16,9 @@
 // [Take] is a closed loop for any other command. It calls each key once for each step, so that every
 // reply is known beforehand.
 //
+// A [Replay] is a closed loop for what another client sends, which may be several round trips for each call.
+// It only checks that no reply is an error.
+//
 // # Checks
 //
 // Every reply must have the right form and limit, and be consistent in itself. If keys are
