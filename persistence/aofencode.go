@@ -16,11 +16,11 @@ const (
 	// zero byte.
 	annotationBytes = 127
 	// blockBytes is the size from which a block is closed between two steps.
-	blockBytes = 256 << 10
+	blockBytes = 128 << 10
 	// splitBlockBytes is the size at which a block is closed within a step, of which a crash can then
-	// leave a part. A step of blockBytes fits after the largest block and after SharedBytes of smaller steps.
+	// leave a part. A step of 256 KiB fits after the largest block and after SharedBytes of smaller steps.
 	// Below maxBlockBytes, one more command fits: a key of MaxKeyBytes with a value of MaxStringBytes.
-	splitBlockBytes = 3 * blockBytes
+	splitBlockBytes = 512 << 10
 	// maxBlockBytes is the longest block that a reader accepts.
 	maxBlockBytes = 1 << 20
 )

@@ -84,7 +84,7 @@ func AppendTogether(shards []*ShardLog, nowNanos int64) {
 }
 
 // SharedBytes bounds what steps collect together. One that begins below it is as safe as in a block of its own.
-const SharedBytes = 64 << 10
+const SharedBytes = 32 << 10
 
 // Collected returns about how many bytes the log has yet to get.
 func (s *ShardLog) Collected() int { return s.batch.bytes() }
