@@ -264,7 +264,8 @@ func (f *funcState) pushTable(e *ast.TableExpr) int {
 	return table
 }
 
-// pushEmptyTable begins a constructor. The machine makes a plain list sooner than a call could lend one.
+// pushEmptyTable begins a constructor. The machine makes a plain list sooner than a call could lend one, and a
+// loop would soon have used up the tables to lend.
 func (f *funcState) pushEmptyTable(e *ast.TableExpr) int {
 	keyed := 0
 	for _, field := range e.Fields {
@@ -273,11 +274,11 @@ func (f *funcState) pushEmptyTable(e *ast.TableExpr) int {
 		}
 	}
 	table := f.free
-	if isList := keyed == 0 && len(e.Fields) > 0; isList {
-		f.emit(e.Line(), lua.OP_NEWTABLE, table, min(len(e.Fields), maxOperand), 0)
+	if isList := keyed == 0 && len(e.Fields) > 0; isList || f.loop != nil {
+		f.emit(e.Line(), lua.OP_NEWTABLE, table, min(len(e.Fields)-keyed, maxOperand), min(keyed, maxOperand))
 	} else {
 		f.pushConstant(e.Line(), f.builtins.newTable)
-		f.pushConstant(e.Line(), lua.LNumber(min(keyed, maxOperand)+1))
+		f.pushConstant(e.Line(), lua.LNumber(min(keyed, maxOperand)))
 		f.callOperator(e.Line(), table, table)
 	}
 	f.free = table

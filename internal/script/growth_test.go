@@ -107,7 +107,7 @@ func TestBriefRunsNeedNoLook(t *testing.T) {
 func TestLentTablesHoldNoGarbage(t *testing.T) {
 	r := New(Options{MaxStringBytes: 8 << 20, MaxGrowthBytes: 64 << 20})
 	debug.FreeOSMemory()
-	if got := run(r, "for i = 1, 16 do local t = {text = string.rep('x', 6 * 2^20)} end return 1"); got != ":1\r\n" {
+	if got := run(r, "local function f() local t = {text = string.rep('x', 6 * 2^20)} end for i = 1, 16 do f() end return 1"); got != ":1\r\n" {
 		t.Errorf("%.100q", got)
 	}
 	r.GiveBack()

@@ -70,6 +70,7 @@ func (l *lender) table(elements, fields int) *lua.LTable {
 		}
 		t = l.tables[l.lent]
 		l.lent++
+		fields = max(fields, 1) // its map is made once, and so may as well be small
 	} else {
 		t = &lua.LTable{Metatable: lua.LNil}
 	}

@@ -38,7 +38,7 @@ func TestRunsLeaveNoTrace(t *testing.T) {
 		"for i = 1, 20 do t['k' .. i] = i end", "setmetatable(t, {__index = function() return 1 end})",
 	} {
 		for _, end := range []string{"", "error('x')", "string.rep('x', 2^30)"} {
-			run(r, "local all = {KEYS, ARGV} for i = 1, 20 do all[i + 2] = {} end for _, t in ipairs(all) do "+spoil+" end "+end)
+			run(r, "local all = {KEYS, ARGV"+strings.Repeat(", {}", maxLent)+"} for _, t in ipairs(all) do "+spoil+" end "+end)
 			if got := run(r, look); got != want {
 				t.Errorf("after %s %s: %q, want %q", spoil, end, got, want)
 			}

@@ -54,9 +54,9 @@ type execution struct {
 	bookedTo  time.Duration // the server's uptime up to which the step's commands have been timed
 	ranSlow   bool          // the last command may have taken long
 
-	// A command or transaction of this turn has had keys in several shards. Those like it then stay outside the batch,
-	// where each would end the turn for the next one over several shards, and cost a write.
-	ranOverShards bool
+	// This turn has run a script, or a step over several shards. Plain commands and transactions then stay outside the
+	// batch, where each would end the turn for the next such step, and cost a write.
+	ranStep bool
 
 	request   acl.Request   // of the command, if its user is not allowed everything
 	writer    resp.Writer   // of the reply to the call being applied

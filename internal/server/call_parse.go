@@ -152,8 +152,7 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, open bool) 
 		l.runUsageInSteps(c, cmd, words)
 	case cmd.keyed != nil:
 		key := l.server.shards.Key(c.db, words[cmd.Keys.First])
-		hasSeveralKeys := cmd.Keys.First != cmd.Keys.Last && cmd.parse == nil
-		staysOutside := hasSeveralKeys && l.ranOverShards && !behindCalls && l.looks == nil
+		staysOutside := l.ranStep && cmd.isPlain() && !behindCalls && l.looks == nil
 		if !staysOutside && l.oneShard(cmd, words, key) {
 			l.addKeyed(b, c, cmd, words, key)
 			l.markLooking(b)
@@ -259,10 +258,11 @@ func (l *loop) addKeyed(b *batch, c *conn, cmd *operation, words [][]byte, key e
 	}
 }
 
-// runOverShards executes a command whose keys belong to several shards, as one step over all of them.
+// runOverShards executes a command as one step over the shards of its keys, of which there are usually several.
 func (l *loop) runOverShards(c *conn, cmd *operation, words [][]byte) {
 	l.bookedTo = l.server.clock.Uptime()
-	l.client, l.ranOverShards = c, true
+	l.client, l.ranStep = c, true
+	c.noteDecision()
 	l.answer(c, func(w *resp.Writer) {
 		l.exclusively(l.shardsOf(cmd, words), func() { l.carryOut(&c.session, cmd, words, w) })
 	})

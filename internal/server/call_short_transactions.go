@@ -24,7 +24,7 @@ type shortTransaction struct{ first, calls int }
 // and leaves the batch as it was, unless all its commands are short calls or have one key, are on one
 // shard and fit into the batch. The connection must take short calls.
 func (l *loop) addShortTransaction(b *batch, c *conn, data []byte) (n int) {
-	if !startsWithCommand(data, multiCommand) || l.ranOverShards || !l.takesShortTransaction(c) {
+	if !startsWithCommand(data, multiCommand) || l.ranStep || !l.takesShortTransaction(c) {
 		return 0
 	}
 	first, words, requests, keys, last := len(b.calls), len(b.words), len(b.requests), b.furtherKeys, c.last
@@ -59,7 +59,7 @@ func (l *loop) addOnOneKey(b *batch, c *conn, data []byte) (n int) {
 		return 0
 	}
 	cmd, words, n := l.lookAhead(c, data)
-	if cmd == nil || !cmd.isOnOneKey() || c.tracking.mayCache() {
+	if cmd == nil || !cmd.isPlain() || cmd.Keys.First != cmd.Keys.Last || c.tracking.mayCache() {
 		return 0
 	}
 	key := l.server.shards.Key(c.db, words[cmd.Keys.First])
@@ -72,10 +72,9 @@ func (l *loop) addOnOneKey(b *batch, c *conn, data []byte) (n int) {
 	return n
 }
 
-// isOnOneKey reports whether a command always has one key, and needs nothing of a batch but its place.
-func (c *operation) isOnOneKey() bool {
-	isPlain := c.keyed != nil && c.parse == nil && !c.isOnIdentity && c.verb == 0
-	return isPlain && c.Keys.First == c.Keys.Last
+// isPlain reports whether a command names its keys, and needs nothing of a batch but its place.
+func (c *operation) isPlain() bool {
+	return c.keyed != nil && c.parse == nil && !c.isOnIdentity && c.verb == 0
 }
 
 func startsWithCommand(data []byte, command string) bool {

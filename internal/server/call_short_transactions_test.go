@@ -184,8 +184,8 @@ func TestShortTransactionReachesReplicasAtOnce(t *testing.T) {
 	})
 }
 
-// Commands and transactions whose keys are sometimes in one shard, and sometimes in two, do not each cost a write.
-func TestPipelineOverShardsTakesFewWrites(t *testing.T) {
+// A pipeline does not cost a write for each change between what could join a batch and what needs a step.
+func TestMixedPipelineTakesFewWrites(t *testing.T) {
 	parallel(t)
 	inFakeTime(t, func(t *testing.T) { // in which no turn ends for its time
 		s := startServer(t, func(c *Config) { c.Shards = 2 })
@@ -194,7 +194,7 @@ func TestPipelineOverShardsTakesFewWrites(t *testing.T) {
 			fmt.Sscan(strings.SplitAfter(c.run("INFO stats"), "total_writes_processed:")[1], &n)
 			return n
 		}
-		for _, form := range [][]string{{"MSET a 1 b# 1"}, {"MULTI", "INCR a", "INCR b#", "EXEC"}} {
+		for _, form := range [][]string{{"MSET a 1 b# 1"}, {"MULTI", "INCR a", "INCR b#", "EXEC"}, {"GET a", "EVAL return 0"}} {
 			var lines []string
 			for i := range 30 {
 				for _, line := range form {

@@ -210,7 +210,7 @@ func (l *loop) runScript(c *conn, program *script.Program, keys, args [][]byte, 
 	} else if isError {
 		c.errorSource = fromScript
 	}
-	l.ranSlow = false // after a short script the turn continues, so that one write sends the replies of many
+	l.ranSlow, l.ranStep = false, true // after a short script the turn continues, so that one write sends the replies of many
 	if cap(run.writer.Buf) > keptReplyBytes {
 		run.writer.Buf = nil
 	}

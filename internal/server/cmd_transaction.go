@@ -51,7 +51,7 @@ func exec(l *loop, c *conn, _ [][]byte, w *resp.Writer) {
 	default:
 		c.noteDecision()
 		shards := l.shardsOfTransaction(c, make([]int, 0, 8))
-		l.ranOverShards = l.ranOverShards || len(shards) > 1
+		l.ranStep = l.ranStep || len(shards) > 1
 		l.exclusively(shards, func() {
 			hasChanged := l.watchedChanged(c)
 			l.unwatchHeld(c)

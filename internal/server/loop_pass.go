@@ -106,7 +106,7 @@ func (l *loop) serve(b *batch, c *conn) {
 		c.limitInput()
 	}
 	calls, keys := len(b.calls), b.furtherKeys
-	l.spent, l.ranOverShards = 0, false
+	l.spent, l.ranStep = 0, false
 	rest, pending, others := l.parse(b, c, data)
 	b.entries = append(b.entries, entry{c, rest, pending})
 	if others > 0 || len(b.calls) > calls {
