@@ -159,14 +159,15 @@ func (e *Engine) ChangeCount() uint64 { return e.stats.Changes + e.undone }
 // that announces all keys of a batch before it decides any of them waits for memory a few times for all of them instead of
 // several times for each. More than keyspace.PreloadKeys at a time are correct, but slower.
 func (e *Engine) Announce(key *Key) {
+	if e.preload.Full() {
+		e.Preload()
+	}
+	// The place must be in the caller's Preload. A key that is reused keeps it, and may next belong to another shard.
 	table := e.databases[key.DB]
 	mayBeString := e.hasStrings(key.DB) && e.strings[key.DB].MayHave(key.Bytes) // the method is too large to inline
 	if mayBeString && table.Len() == 0 {
-		key.place = e.nextStringPreload().AddStrings(e.strings[key.DB], key.Hash, key.Bytes)
+		key.place = e.preload.AddStrings(e.strings[key.DB], key.Hash, key.Bytes)
 		return
-	}
-	if e.preload.Full() {
-		e.Preload()
 	}
 	key.place = e.preload.Add(table, key.Hash, key.Bytes)
 	if mayBeString {

@@ -31,6 +31,19 @@ var (
 	logOf5     = gcra.Limit{Window: true, Kind: gcra.Log, Count: 5, Period: 1}
 )
 
+// Another core may use the engine as soon as the caller has let go of it, while the caller's key still has its place.
+func TestAnnouncedPlaceIsTheCallers(t *testing.T) {
+	e, callers := atMidday(), new(keyspace.Preload)
+	key := e.keyNamed(0, "k")
+	e.StoreString(key, []byte("x"), NoExpiry)
+	first := callers.Add(e.databases[0], key.Hash, key.Bytes)
+	callers.Run(e.now)
+	e.SwapPreload(callers)
+	if e.Announce(&key); key.place != first {
+		t.Error("the key's place is not in the caller's memory")
+	}
+}
+
 func TestMeasureAndViewAgreeWithValue(t *testing.T) {
 	e, millis := atMidday(), midday/nanosPerMilli
 	e.Store(e.keyNamed(0, "tat"), midday+5e9)
