@@ -31,7 +31,9 @@
 // Before each instruction the machine checks its context for whether to go on: that is our hook (guard.go). The hook
 // sees [Runtime.Kill] at once, and looks at how much memory the process has from the system. That takes a microsecond,
 // so a script has a credit between two looks: each instruction is charged with the most that it can take, and a library
-// function asks before it takes memory, or works for long. A run that is too brief to have taken much needs no look. A script ends with an error when it is killed, when a string
+// function asks before it takes memory, or works for long. A run that is too brief to have taken much needs no look.
+//
+// A script ends with an error when it is killed, when a string
 // passes [Options].MaxStringBytes, when the process would grow by MaxGrowthBytes, or when a stack, a pattern, a nesting
 // or the script itself passes the limits in limits.go. Time is not limited here: the server decides how long a script
 // may run, and calls Kill.

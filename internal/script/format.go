@@ -65,7 +65,7 @@ func parseDirective(L *lua.LState, s string) (d directive, verbAt int) {
 		raise(L, "invalid format (repeated flags)")
 	}
 	number := func() (n int) {
-		for end := i + 2; i < len(s) && i < end && '0' <= s[i] && s[i] <= '9'; i++ {
+		for end := i + 2; i < len(s) && i < end && isDigit(s[i]); i++ {
 			n = n*10 + int(s[i]-'0')
 		}
 		return n
@@ -75,7 +75,7 @@ func parseDirective(L *lua.LState, s string) (d directive, verbAt int) {
 		i++
 		d.precision = number()
 	}
-	if i < len(s) && '0' <= s[i] && s[i] <= '9' {
+	if i < len(s) && isDigit(s[i]) {
 		raise(L, "invalid format (width or precision too long)")
 	}
 	if i < len(s) {

@@ -88,7 +88,7 @@ func quotedBytes(source []byte) (n int, isLarge bool) {
 
 // escapedNumber reads the digits, three at most, that follow a backslash.
 func escapedNumber(source []byte) (number, digits int) {
-	for digits < min(3, len(source)) && '0' <= source[digits] && source[digits] <= '9' {
+	for digits < min(3, len(source)) && isDigit(source[digits]) {
 		number = 10*number + int(source[digits]-'0')
 		digits++
 	}

@@ -77,7 +77,7 @@ func parseNumber(s string) (lua.LNumber, bool) {
 	return lua.LNumber(f), true
 }
 
-// parseDecimal reads digits with at most one point, if they are few. It returns false for any other text.
+// parseDecimal reads digits with at most one point, and returns false for any other text.
 func parseDecimal(s string) (n float64, ok bool) {
 	const exactDigits = 15 // a float64 holds these and their power of ten exactly, so the division rounds once
 	var digits uint64

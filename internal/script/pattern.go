@@ -112,7 +112,7 @@ func (m *matcher) escape(s, p int) (end, next int, known bool) {
 	case c == 'f':
 		end = m.frontier(s, p+2)
 		return end, m.classEnd(p + 2), true
-	case '0' <= c && c <= '9':
+	case isDigit(c):
 		return m.backReference(s, c), p + 2, true
 	}
 	return 0, 0, false
@@ -301,7 +301,7 @@ func (m *matcher) inSet(c byte, p, last int) bool {
 func inClass(c, class byte) bool {
 	var in bool
 	letter := toLower(c) >= 'a' && toLower(c) <= 'z'
-	digit := '0' <= c && c <= '9'
+	digit := isDigit(c)
 	switch toLower(class) {
 	case 'a':
 		in = letter

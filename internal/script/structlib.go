@@ -76,11 +76,11 @@ func (f *structFormat) size(option byte) int {
 }
 
 func (f *structFormat) number(otherwise int) int {
-	if f.rest == "" || f.rest[0] < '0' || f.rest[0] > '9' {
+	if f.rest == "" || !isDigit(f.rest[0]) {
 		return otherwise
 	}
 	n := 0
-	for f.rest != "" && '0' <= f.rest[0] && f.rest[0] <= '9' {
+	for f.rest != "" && isDigit(f.rest[0]) {
 		n = n*10 + int(f.rest[0]-'0')
 		if n > math.MaxInt32 {
 			raise(f.L, "integral size overflow")

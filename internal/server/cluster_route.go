@@ -102,7 +102,7 @@ func (s *Server) appendKeysToAwait(keys [][]byte, cmd *operation, words [][]byte
 
 // mayNameIdentities reports whether the command runs a script that may use its keys as identities.
 func (s *Server) mayNameIdentities(cmd *operation) bool {
-	return cmd.Keys.CountedAt > 0 && s.policies.HasFile()
+	return cmd.runsScript() && s.policies.HasFile()
 }
 
 // isTLS reports whether a client has come to the port for TLS, and so has to be sent to such ports.

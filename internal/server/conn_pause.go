@@ -106,7 +106,7 @@ func (c *conn) mayWrite(cmd *operation) bool {
 	if cmd.Name == "exec" && c.multi != nil {
 		return slices.ContainsFunc(c.multi.commands, func(queued queuedCommand) bool { return c.mayWrite(queued.command) })
 	}
-	runsScript := cmd.Keys.CountedAt > 0 && !cmd.Has(command.ReadOnly)
+	runsScript := cmd.runsScript() && !cmd.Has(command.ReadOnly)
 	return cmd.Has(command.Write) || cmd.Has(command.Publishes) || runsScript
 }
 
