@@ -41,9 +41,13 @@ func (h *Host) Kill() {
 }
 
 // LookUp resolves a name or an IP address.
-func (h *Host) LookUp(_ context.Context, name string) ([]netip.Addr, error) {
+func (h *Host) LookUp(ctx context.Context, name string) ([]netip.Addr, error) {
 	if ip, err := netip.ParseAddr(name); err == nil {
 		return []netip.Addr{ip}, nil
+	}
+	if h.network.lookUpsHang.Load() {
+		<-ctx.Done()
+		return nil, &net.DNSError{Err: "i/o timeout", Name: name, IsTimeout: true}
 	}
 	time.Sleep(2 * Latency)
 	h.network.mu.Lock()

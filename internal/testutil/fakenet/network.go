@@ -3,6 +3,7 @@ package fakenet
 import (
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -17,6 +18,8 @@ type Network struct {
 	names     map[string]netip.Addr
 	cut       map[route]bool
 	lastPort  uint16
+
+	lookUpsHang atomic.Bool
 }
 
 type route struct{ from, to netip.Addr }
@@ -44,6 +47,9 @@ func (n *Network) RemoveName(name string) {
 	defer n.mu.Unlock()
 	delete(n.names, name)
 }
+
+// HangLookUps makes every later lookup of a name wait until its context ends.
+func (n *Network) HangLookUps() { n.lookUpsHang.Store(true) }
 
 // Cut stops what one IP address sends to another. The other direction of open connections still
 // works, but neither side can connect to the other.
