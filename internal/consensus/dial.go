@@ -106,6 +106,23 @@ func (m *Member) Connect(ctx context.Context, at *cluster.Node, dial func(at *cl
 	return dialBeside(ctx, l, at, dial)
 }
 
+// Reach is Connect at any address where the bus would look for a node of the map. If none leads to the
+// node, the error is that of the address in the map, since the others may be outdated.
+func (m *Member) Reach(ctx context.Context, to *cluster.Node, dial func(context.Context, *cluster.Node) (net.Conn, error)) (net.Conn, error) {
+	var errAtMapAddress error // read only when all attempts have ended
+	conn, err := firstOf(ctx, m.addressesOf(to), nextAddressAfter, func(ctx context.Context, at *cluster.Node) (net.Conn, error) {
+		conn, err := m.Connect(ctx, at, func(at *cluster.Node) (net.Conn, error) { return dial(ctx, at) })
+		if at.Host == to.Host && at.Port == to.Port && at.TLSPort == to.TLSPort {
+			errAtMapAddress = err
+		}
+		return conn, err
+	})
+	if err != nil {
+		return nil, cmp.Or(errAtMapAddress, err)
+	}
+	return conn, nil
+}
+
 // dialBeside opens a second connection to the process at the other end of a checked link. If that
 // process still answers on the link afterwards, it has held the address all the time. So the second
 // connection needs no handshake, which a restricted ACL user could not perform.

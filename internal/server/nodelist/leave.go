@@ -79,23 +79,24 @@ func (l *List) Stay() {
 
 // askToLeave asks all other nodes once, and returns what this one has to wait for.
 func (d *departure) askToLeave(ctx context.Context) error {
-	answers := d.askOthers(ctx)
+	current, self := d.Member.Map()
+	answers := d.askMembers(ctx, current, self)
 	if ctx.Err() != nil {
 		return ctx.Err() // their silence says nothing
 	}
-	current, self := d.Member.Map()
+	current, self = d.Member.Map() // a node may have failed meanwhile
 	voters := d.Member.Voters()
 	var others []answer
 	d.hasReplica = false
 	for _, a := range answers {
-		nodes := nodesAt(current, self, a.address)
-		if len(nodes) == 0 {
-			continue // the list still has the nodes that were removed since this one has started
+		n := current.Node(a.node.ID)
+		if n == nil {
+			continue // it was removed meanwhile
 		}
 		if a.state != silent {
 			d.lastStates[a.index] = a.state
 		}
-		n, last := nodes[0], d.lastStates[a.index]
+		last := d.lastStates[a.index]
 		a.votes, a.hasCopy = slices.Contains(voters, n.ID), current.SameShard(self, n.ID)
 		a.isGone = n.Failed || last == waiting || last == leaving || errors.Is(a.err, syscall.ECONNREFUSED)
 		d.hasReplica = d.hasReplica || n.Master == self && a.state == up

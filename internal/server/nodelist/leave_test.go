@@ -2,6 +2,7 @@ package nodelist
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -25,6 +26,10 @@ func (m fixedMap) Voters() (ids []string) {
 		ids = append(ids, n.ID)
 	}
 	return ids
+}
+
+func (fixedMap) Reach(ctx context.Context, to *cluster.Node, dial func(context.Context, *cluster.Node) (net.Conn, error)) (net.Conn, error) {
+	return dial(ctx, to)
 }
 
 // quietLog returns a logger that writes to a temporary file.

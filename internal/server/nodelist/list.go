@@ -29,6 +29,7 @@ type Member interface {
 	Meet(host string, port int) error
 	Change(*cluster.Change) error
 	Voters() []string
+	Reach(ctx context.Context, to *cluster.Node, dial func(context.Context, *cluster.Node) (net.Conn, error)) (net.Conn, error)
 }
 
 // Options are what a List needs of a server. Its functions are called from many goroutines.

@@ -51,8 +51,8 @@ func mayLeave(self int, others []answer, need needs) error {
 	return nil
 }
 
-// mayStay reports whether a node may be meant to go on running. Silence alone says nothing: the node's
-// name may have failed to resolve.
+// mayStay reports whether a node may be meant to go on running. Silence alone says nothing: the node
+// may only be cut off from this one.
 func (a answer) mayStay() bool {
 	return a.state == up || a.state == unlisted || a.state == down || a.state == loading || a.state == silent && !a.isGone
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -73,7 +74,8 @@ func isInCluster(t *cluster.Topology, self string) bool {
 // An answer is the state of another node.
 type answer struct {
 	address
-	index int // in the list
+	index int           // in the list
+	node  *cluster.Node // that alone may answer; nil: whoever is at the address
 	state state
 	ip    string // at which it has answered
 	err   error  // why it is silent
@@ -95,13 +97,33 @@ func (a answer) obstacle() error {
 	return fmt.Errorf("%s is %s", a.address, a.state)
 }
 
-// askOthers returns the states of all other nodes, in the order of the list.
+// askOthers returns the states of whoever is at the other addresses, in the order of the list.
 func (l *List) askOthers(ctx context.Context) (answers []answer) {
 	for i, at := range l.nodes {
 		if i != l.self {
 			answers = append(answers, answer{address: at, index: i})
 		}
 	}
+	return l.askAll(ctx, answers)
+}
+
+// askMembers returns the states of the other nodes of a map that are in the list, in the order of the
+// list. It finds them as the cluster bus does, because their names may be gone or outdated.
+func (l *List) askMembers(ctx context.Context, t *cluster.Topology, self string) (answers []answer) {
+	for i, at := range l.nodes {
+		nodes := nodesAt(t, self, at)
+		if i == l.self || len(nodes) == 0 {
+			continue // the list still has the nodes that were removed since this one has started
+		}
+		// A node that has lost its disk may be in the map twice, and its old ID has failed.
+		running := max(0, slices.IndexFunc(nodes, func(n *cluster.Node) bool { return !n.Failed }))
+		answers = append(answers, answer{address: at, index: i, node: nodes[running]})
+	}
+	return l.askAll(ctx, answers)
+}
+
+// askAll fills in the answers, all at once, and returns them.
+func (l *List) askAll(ctx context.Context, answers []answer) []answer {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var asked sync.WaitGroup
@@ -123,7 +145,7 @@ const maxInfoBytes = 4 << 10
 // ask fills in an answer. It logs in as the cluster bus does.
 func (l *List) ask(ctx context.Context, a *answer) error {
 	c := l.Config()
-	conn, err := peer.DialServer(ctx, l.Network, c, a.address.String(), c.TLSCluster)
+	conn, err := l.connect(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -145,4 +167,15 @@ func (l *List) ask(ctx context.Context, a *answer) error {
 	}
 	a.state = state(resp.ParseInfo(reply.Text).Fields[InfoField])
 	return nil
+}
+
+// connect connects to the node that is to give an answer.
+func (l *List) connect(ctx context.Context, a *answer) (net.Conn, error) {
+	c := l.Config()
+	if a.node == nil {
+		return peer.DialServer(ctx, l.Network, c, a.address.String(), c.TLSCluster)
+	}
+	return l.Member.Reach(ctx, a.node, func(ctx context.Context, at *cluster.Node) (net.Conn, error) {
+		return peer.DialServer(ctx, l.Network, c, address{at.Host, at.PortFor(c.TLSCluster)}.String(), c.TLSCluster)
+	})
 }
