@@ -29,13 +29,16 @@ const LostRequirePass = "requirepass has no effect, because the line 'user defau
 
 // warnOfUsers logs what is valid in the users just loaded, but probably a mistake.
 func (u *Users) warnOfUsers(c *config.Config) {
+	users := u.Store.List()
+	// A line for the default user alone shows no wish for logins, since CONFIG REWRITE always writes one.
+	expectsLogins := c.ACLFile != "" || (len(c.Users) > 0 && len(users) > 1)
 	switch user := u.Store.Default(); {
 	case u.Store.HasLostRequirePass():
 		u.Log.Warning(LostRequirePass)
 	case c.RequirePass != "" && slices.Contains(u.Store.Describe(user).Flags, "off"):
 		u.Log.Warning("Nobody can log in with requirepass, because the line 'user default' lacks the rule 'on'")
 	case !user.NeedsNoPassword(), hasDefaultPasswordFile(c):
-	case (c.ACLFile != "" || len(c.Users) > 0) && slices.ContainsFunc(u.Store.List(), openDefault.MatchString):
+	case expectsLogins && slices.ContainsFunc(users, openDefault.MatchString):
 		u.Log.Warning("The default user needs no password and has +@all, so a client need not log in as any other user: " +
 			"add the line 'user default off', or give that user a password")
 	}

@@ -15,6 +15,8 @@ func TestLoadUsers(t *testing.T) {
 	for _, row := range []struct{ lines, file, want, warning string }{ // want is part of the users or the error
 		{"user alice on", "", "user alice on resetchannels -@all", open},
 		{"user alice on\nacl-pubsub-default allchannels", "", "user alice on &* -@all", open},
+		{"user default on nopass ~* &* +@all", "", "user default on nopass", ""}, // as CONFIG REWRITE writes it
+		{"user default on nopass ~* &* +@all\nuser alice on", "", "user default on nopass", open},
 		{"requirepass p", "", "user default on #148de9c5", ""},
 		{"requirepass p\nuser default on nopass", "", " #148de9c5", ""},
 		{"requirepass p\nuser default off", "", "user default off", "Nobody can log in with requirepass"},
