@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"net"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,6 +18,7 @@ import (
 type balancer struct {
 	address string
 	cluster *portCluster
+	route   route
 	turn    atomic.Int64
 	cut     atomic.Pointer[cut]
 	// closesNext ends the next connection before any reply, as a node does that is stopping.
@@ -33,8 +35,36 @@ type cut struct {
 	skip   atomic.Int64 // how often that text still passes
 }
 
+// A route returns the address to which a node's connections go, or "" if the node is to get none.
+type route func(*portNode) string
+
+// toStandalonePort is the route of the chart's Service cellserver-standalone.
+func toStandalonePort(n *portNode) string { return n.addressIfListed(n.standalonePort) }
+
+// toOrdinaryPort is the route of the chart's Service cellserver.
+func toOrdinaryPort(n *portNode) string { return n.addressIfListed(n.Port) }
+
+func (n *portNode) addressIfListed(port int) string {
+	if n.unlisted.Load() {
+		return ""
+	}
+	return n.addressOf(port)
+}
+
+// addressOf returns the present address of one of the node's ports.
+func (n *portNode) addressOf(port int) string {
+	if ip := n.podIP.Load(); ip != nil {
+		return net.JoinHostPort(*ip, strconv.Itoa(port))
+	}
+	return testenv.Address(port)
+}
+
 func (c *portCluster) startBalancer(t *testing.T) *balancer {
-	b := &balancer{cluster: c}
+	return c.startBalancerWith(t, toStandalonePort)
+}
+
+func (c *portCluster) startBalancerWith(t *testing.T, route route) *balancer {
+	b := &balancer{cluster: c, route: route}
 	b.turn.Store(c.balancers.Add(1)) // so that clients are on different nodes
 	b.address = testenv.ServeOnLoopback(t, b.serve).String()
 	return b
@@ -58,10 +88,11 @@ func (b *balancer) serve(client net.Conn) {
 	first := b.turn.Add(1)
 	for offset := range int64(clusterSize) {
 		i := (first + offset) % clusterSize
-		if b.cluster.nodes[i].unlisted.Load() {
+		address := b.route(b.cluster.nodes[i])
+		if address == "" {
 			continue
 		}
-		if node, err := net.Dial("tcp", testenv.Address(b.cluster.nodes[i].standalonePort)); err == nil {
+		if node, err := net.Dial("tcp", address); err == nil {
 			defer node.Close()
 			b.join(client.(*net.TCPConn), node.(*net.TCPConn), &b.answered[i])
 			return

@@ -13,11 +13,13 @@ import (
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
-func TestRustExample(t *testing.T) {
-	testExample(t, example{
+func TestRustExample(t *testing.T) { testExample(t, rustExample()) }
+
+func rustExample() example {
+	return example{
 		page: "rust.md", blocks: 2, build: buildRustExample,
 		outageStatus: http.StatusOK, timeout: time.Second, warning: "rate limit not checked",
-	})
+	}
 }
 
 func buildRustExample(t *testing.T, blocks []string) launcher {

@@ -11,11 +11,13 @@ import (
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
-func TestSpringBootExample(t *testing.T) {
-	testExample(t, example{
+func TestSpringBootExample(t *testing.T) { testExample(t, springBootExample()) }
+
+func springBootExample() example {
+	return example{
 		page: "spring-boot.md", blocks: 3, build: buildSpringBootExample,
 		outageStatus: http.StatusOK, timeout: time.Second, warning: "Rate limit not checked",
-	})
+	}
 }
 
 func buildSpringBootExample(t *testing.T, blocks []string) launcher {

@@ -38,7 +38,7 @@ func rubyExample() example {
 	e := webExample("ruby.md", 4, func(t *testing.T, blocks []string) launcher {
 		return buildRails(t, "redis", blocks[:3]) // the last block is for cluster mode
 	})
-	e.timeout = 500 * time.Millisecond
+	e.timeout, e.isStandalone = 500*time.Millisecond, true
 	return e
 }
 
@@ -80,7 +80,11 @@ func buildRails(t *testing.T, client string, blocks []string) launcher {
 	}
 }
 
-func phpExample() example { return webExample("php.md", 4, buildLaravel) }
+func phpExample() example {
+	e := webExample("php.md", 4, buildLaravel)
+	e.isStandalone = true
+	return e
+}
 
 func TestPHPExample(t *testing.T) { testExample(t, phpExample()) }
 

@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -28,6 +27,8 @@ type example struct {
 	blocks int    // how many code blocks with a language it has, so that a new one cannot go untested
 	// build makes a program of the code blocks, which have the test's addresses. Several instances of it run at once.
 	build func(t *testing.T, blocks []string) launcher
+	// isStandalone is set if it connects to the standalone port.
+	isStandalone bool
 
 	// These are what the page promises for a request that the server does not decide.
 	outageStatus int
@@ -75,7 +76,10 @@ func testExample(t *testing.T, e example) {
 	step(t, "CLUSTER FAILOVER", func(t *testing.T) { r.repeatHandover(t, r.failOver) })
 	step(t, "stopped master", func(t *testing.T) { r.repeatHandover(t, r.stopMaster) })
 	step(t, "killed master", r.killMaster)
-	step(t, "hung master", r.hangMaster)
+	// On the standalone port, level all leaves a hung master to TestStandalonePort, and the timeout to the next step.
+	if testenv.Heavy() || !e.isStandalone {
+		step(t, "hung master", r.hangMaster)
+	}
 	step(t, "hung servers", r.hangServers)
 	step(t, "killed servers", r.killServers)
 }
@@ -97,22 +101,27 @@ var (
 )
 
 // codeBlocks returns the page's code, with the test's addresses and rate.
-func (r *exampleRun) codeBlocks(t *testing.T) (blocks []string) {
-	page := harness.ReadText(t, filepath.Join("../../docs/start", r.page))
+func (r *exampleRun) codeBlocks(t *testing.T) []string {
 	pairs := []string{"cellserver:6380", r.cluster.startBalancer(t).address}
 	for i, n := range r.cluster.nodes {
 		pairs = append(pairs, "10.0.0."+strconv.Itoa(i+1)+":6379", testenv.Address(n.Port))
 	}
+	return r.codeWith(t, pairs...)
+}
+
+// codeWith returns the page's code with the test's rate, and with the second text of each pair in place of the first.
+func (e example) codeWith(t *testing.T, pairs ...string) (blocks []string) {
+	page := harness.ReadText(t, filepath.Join("../../docs/start", e.page))
 	for _, match := range codeBlock.FindAllStringSubmatch(page, -1) {
 		code := exampleRate.ReplaceAllString(match[1], "15${1}1${2}"+strconv.Itoa(examplePeriod))
 		code = strings.NewReplacer(pairs...).Replace(code)
 		if strings.Contains(code, "10.0.0.") {
-			t.Fatalf("%s has an address that the test cannot replace:\n%s", r.page, code)
+			t.Fatalf("%s has an address that the test cannot replace:\n%s", e.page, code)
 		}
 		blocks = append(blocks, code)
 	}
-	if len(blocks) != r.blocks {
-		t.Fatalf("%s has %d code blocks, want %d", r.page, len(blocks), r.blocks)
+	if len(blocks) != e.blocks {
+		t.Fatalf("%s has %d code blocks, want %d", e.page, len(blocks), e.blocks)
 	}
 	return blocks
 }
@@ -220,9 +229,7 @@ func (r *exampleRun) loseMaster(t *testing.T, fail func(*portNode)) *portNode {
 	load, nodes := startTraffic(t, r.busy, r.blocked), r.cluster.fromMaster(t)
 	failed := time.Now()
 	fail(nodes[0])
-	harness.WaitFor(t, "a replica takes over", func() bool {
-		return slices.ContainsFunc(nodes[1:], func(n *portNode) bool { return strings.Contains(n.Do(t, "INFO", "replication"), "role:master") })
-	})
+	awaitTakeover(t, nodes[1:])
 	replaced := time.Since(failed)
 	load.awaitDecisions(t)
 	load.stop()

@@ -105,11 +105,14 @@ func (a *application) logged(t *testing.T, text string) int {
 	return strings.Count(harness.ReadText(t, a.output), text)
 }
 
-var callerCount atomic.Uint32
+// newCaller returns an unused client address.
+func newCaller() string { return newLoopbackIP() }
 
-// newCaller returns an unused client address. On Linux, all of 127.0.0.0/8 is loopback.
-func newCaller() string {
-	n := callerCount.Add(1)
+var loopbackCount atomic.Uint32
+
+// newLoopbackIP returns an unused address. On Linux, all of 127.0.0.0/8 is loopback.
+func newLoopbackIP() string {
+	n := loopbackCount.Add(1)
 	return net.IPv4(127, 1+byte(n>>16), byte(n>>8), byte(n)).String()
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
@@ -18,10 +19,11 @@ const tableTimeout = time.Second
 
 // TestFailoverRecipes takes cluster clients through the changes of a cluster, with the code from the
 // manual's table of clients. The test is not parallel, because they keep that table's timeout.
+// TestKubernetesEvents has the master that hangs.
 func TestFailoverRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	c := startChartCluster(t)
-	var callers, leaveHungMaster []*caller
+	var callers []*caller
 	templates := []string{"go-redis.go", "rueidis.go", "redis-py.py", "ioredis.cjs", "node-redis.cjs"}
 	if testenv.Heavy() {
 		templates = append(templates, "Jedis.java", "Lettuce.java") // slow to start
@@ -30,11 +32,7 @@ func TestFailoverRecipes(t *testing.T) {
 	for _, template := range templates {
 		library, _, _ := strings.Cut(template, ".")
 		row := table[library]
-		each := c.startClusterClient(t, library, "failover-"+template, row)
-		callers = append(callers, each)
-		if !strings.Contains(row.unplanned, "keeps calling a hung master") {
-			leaveHungMaster = append(leaveHungMaster, each)
-		}
+		callers = append(callers, c.startClusterClient(t, library, tableProgram(t, "failover-"+template, row.send, row.settings)))
 	}
 	// without keeps the master down until every caller has found the next one.
 	without := func(t *testing.T, master *portNode, l *load) {
@@ -66,24 +64,43 @@ func TestFailoverRecipes(t *testing.T) {
 		master.Kill()
 		without(t, master, l)
 	})
-	step(t, "hung master", func(t *testing.T) {
-		l, master := startLoad(t, leaveHungMaster), c.master(t)
-		master.Suspend(t)
-		defer master.Resume(t)
-		l.awaitDecisions(t)
-	})
 }
 
 // tableRate matches the numbers of the limit in any client's syntax.
 var tableRate = regexp.MustCompile(`\b15(\D+)30(\D+)60\b`)
 
-// startClusterClient runs the code in a row of the table, as the user app.
-func (c *portCluster) startClusterClient(t *testing.T, library, template string, row clientRow) *caller {
-	fills := []string{"@SEND@", tableRate.ReplaceAllString(row.send, strconv.Itoa(stockBurst)+"${1}1${2}3600")}
-	for i, code := range row.settings {
+// tableProgram fills a template with the code in a row of the table. The program logs in as the user
+// app, and takes addresses as its arguments.
+func tableProgram(t *testing.T, template, send string, settings []string) []string {
+	if strings.Contains(template, "node-redis") {
+		return nodeRedisProgram(t, template, send, settings)
+	}
+	return recipeProgram(t, template, tableFills(send, settings)...)
+}
+
+func tableFills(send string, settings []string) []string {
+	fills := []string{"@SEND@", withStockRate(send)}
+	for i, code := range settings {
 		fills = append(fills, fmt.Sprintf("@%d@", i+1), code)
 	}
-	program := recipeProgram(t, template, fills...)
+	return fills
+}
+
+func withStockRate(code string) string {
+	return tableRate.ReplaceAllString(code, strconv.Itoa(stockBurst)+"${1}1${2}3600")
+}
+
+// nodeRedisProgram also fills in the manual's function that replaces a silent client.
+func nodeRedisProgram(t *testing.T, template, send string, settings []string) []string {
+	if strings.HasPrefix(template, "standalone-") {
+		send = strings.Replace(send, "key, false, ", "", 1) // "pass only the array"
+	}
+	replacing := harness.CodeBlocks(t, clientsPage, "A timeout for node-redis", 1)[0]
+	return recipeProgram(t, template, append(tableFills(send, settings), "@CALL@", replacing)...)
+}
+
+// startClusterClient runs a tableProgram that knows all nodes.
+func (c *portCluster) startClusterClient(t *testing.T, library string, program []string) *caller {
 	for _, n := range c.nodes {
 		program = append(program, n.Address)
 	}

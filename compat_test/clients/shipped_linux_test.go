@@ -114,9 +114,15 @@ func startChartCluster(t *testing.T) *portCluster {
 	return c
 }
 
-// newChartCluster changes only the paths and addresses in what the chart renders. It starts no node yet.
+// newChartCluster starts no node yet.
 func newChartCluster(t *testing.T) *portCluster {
 	c, addresses := newPortCluster(t)
+	c.useChart(t, addresses)
+	return c
+}
+
+// useChart changes only the paths and addresses in what the chart renders. The addresses replace the pods' names.
+func (c *portCluster) useChart(t *testing.T, addresses []string) {
 	configDir, passwordDir := t.TempDir(), t.TempDir()
 	pairs := []string{
 		"/etc/durable.conf", absolute(t, "../../deploy/durable.conf"), "/etc/cellserver", configDir, "/etc/passwords", passwordDir,
@@ -135,7 +141,6 @@ func newChartCluster(t *testing.T) *portCluster {
 		harness.WriteText(t, filepath.Join(passwordDir, user), user+"-secret")
 	}
 	c.password = "default-secret"
-	return c
 }
 
 // renderServer returns the chart's configuration file and command line.

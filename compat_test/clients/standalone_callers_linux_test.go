@@ -23,6 +23,7 @@ type caller struct {
 	name   string
 	via    *balancer
 	errors errorBound
+	pause  time.Duration // between two calls of a load, if it is more than callPause
 	// call returns the tokens that must count, and an error if the server has not decided.
 	call func(key string) (tokens int64, err error)
 	// used returns the tokens that have counted.
@@ -141,12 +142,7 @@ func (c *portCluster) startLibraries(t *testing.T) (callers []*caller) {
 
 	checks := c.ownCaller(t, "Go check", noErrors)
 	patient := harness.OpenLimiter(t, limiter.Config{URL: "redis://" + checks.via.address})
-	checks.call = func(key string) (int64, error) {
-		if d := patient.Check(t.Context(), key, limiter.Policy{Name: "tokens"}); d.Err != nil || !d.Allowed {
-			return 0, d.Err
-		}
-		return 1, nil
-	}
+	checks.call = checkWith(t, patient)
 
 	reserves := c.ownCaller(t, "Go reserve", unbounded)
 	usual := harness.OpenLimiter(t, limiter.Config{URL: "redis://" + reserves.via.address, Timeout: 100 * time.Millisecond})
@@ -160,6 +156,16 @@ func (c *portCluster) startLibraries(t *testing.T) (callers []*caller) {
 		return 7 - usual.ChargesDropped.Swap(0), r.Err
 	}
 	return append(callers, checks, reserves)
+}
+
+// checkWith returns a caller's call that takes one token of the policy "tokens".
+func checkWith(t *testing.T, l *harness.WatchedLimiter) func(key string) (int64, error) {
+	return func(key string) (int64, error) {
+		if d := l.Check(t.Context(), key, limiter.Policy{Name: "tokens"}); d.Err != nil || !d.Allowed {
+			return 0, d.Err
+		}
+		return 1, nil
+	}
 }
 
 const gateRules = `
@@ -176,20 +182,22 @@ check:
 // startGates starts a cellgate that checks and one that charges.
 func (c *portCluster) startGates(t *testing.T) []*caller {
 	checks, charges := c.ownCaller(t, "cellgate check", noErrors), c.ownCaller(t, "cellgate charge", onePerClose)
-	startGate(t, checks, "/check", "header", func(g *harness.Gate, _ int64) int64 {
-		return int64(g.Metric(`cellgate_decisions_total{result="allowed",source="store"`))
-	})
+	startGate(t, checks, "/check", "header", allowedByStore, "--store=redis://"+checks.via.address, harness.LongStoreTimeout)
 	startGate(t, charges, "/charge", "response", func(g *harness.Gate, sent int64) int64 {
 		return sent - int64(g.Metric("cellgate_charges_dropped_total"))
-	})
+	}, "--store=redis://"+charges.via.address, harness.LongStoreTimeout)
 	return []*caller{checks, charges}
+}
+
+func allowedByStore(g *harness.Gate, _ int64) int64 {
+	return int64(g.Metric(`cellgate_decisions_total{result="allowed",source="store"`))
 }
 
 // startGate sets the caller's call. The response does not show a failure of the store, so count
 // reads from the metrics how many of the requests so far must have counted.
-func startGate(t *testing.T, c *caller, route, cost string, count func(g *harness.Gate, sent int64) int64) {
+func startGate(t *testing.T, c *caller, route, cost string, count func(g *harness.Gate, sent int64) int64, flags ...string) {
 	rules := harness.WriteGateRules(t, fmt.Sprintf(gateRules, cost))
-	g := harness.StartCellgate(t, "--rules="+rules, "--store=redis://"+c.via.address, harness.LongStoreTimeout)
+	g := harness.StartCellgate(t, append(flags, "--rules="+rules)...)
 	var sent, counted int64
 	c.call = func(key string) (int64, error) {
 		response, err := postToGate(g, route, key)

@@ -39,7 +39,8 @@ type portNode struct {
 	harness.StoreNode
 	folder                      string
 	standalonePort, metricsPort int
-	unlisted                    atomic.Bool // it gets no new connections, like a pod that is not ready
+	podIP                       atomic.Pointer[string] // nil for a node that stays at 127.0.0.1
+	unlisted                    atomic.Bool            // it gets no new connections, like a pod that is not ready
 }
 
 // newPortCluster starts no node yet. It also returns the addresses of their ordinary ports.
@@ -88,6 +89,9 @@ func (c *portCluster) start(n *portNode) {
 	t := c.t
 	arguments := slices.Concat(c.arguments, []string{"--dir", n.folder, "--port", fmt.Sprint(n.Port), "--metrics-port", fmt.Sprint(n.metricsPort)})
 	arguments = append(arguments, "--standalone-port", fmt.Sprint(n.standalonePort))
+	if ip := n.podIP.Load(); ip != nil {
+		arguments = append(arguments, "--bind", *ip, "--cluster-announce-ip", *ip)
+	}
 	p := harness.LaunchCommand(t, testenv.Command(harness.Binary(t, false), arguments...), n.Port)
 	n.Process, n.Client = p, harness.GoRedis(t, p, func(o *redis.Options) { o.Password = c.password })
 	t.Cleanup(func() {
@@ -124,6 +128,14 @@ func (c *portCluster) fromMaster(t *testing.T) []*portNode {
 }
 
 func (c *portCluster) master(t *testing.T) *portNode { return c.fromMaster(t)[0] }
+
+// awaitTakeover waits until one of the replicas is the master.
+func awaitTakeover(t *testing.T, replicas []*portNode) {
+	t.Helper()
+	harness.WaitFor(t, "a replica takes over", func() bool {
+		return slices.ContainsFunc(replicas, func(n *portNode) bool { return strings.Contains(n.Do(t, "INFO", "replication"), "role:master") })
+	})
+}
 
 func (c *portCluster) handOver(t *testing.T, to *portNode) {
 	t.Helper()

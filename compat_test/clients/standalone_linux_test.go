@@ -87,7 +87,8 @@ func TestStandalonePort(t *testing.T) {
 		c.awaitReady(t)
 	})
 	step("hung master", func(t *testing.T, l *load) {
-		// Nothing can end the connections to a stopped process itself, so all go through relays.
+		// These clients lack the settings to drop a silent connection, so all go through relays, which
+		// close it for them. TestKubernetesEvents freezes the node that the clients are connected to.
 		master := c.fromMaster(t)[1]
 		master.unlisted.Store(true)
 		handOver(t, l)

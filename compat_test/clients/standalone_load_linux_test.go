@@ -2,6 +2,7 @@ package clients_test
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -34,7 +35,15 @@ type tally struct {
 	longestGap                time.Duration // between two decisions
 }
 
+// startLoad returns once the server decides the calls.
 func startLoad(t *testing.T, callers []*caller) *load {
+	l := beginLoad(t, callers)
+	l.awaitDecisions(t)
+	return l
+}
+
+// beginLoad is startLoad without the wait.
+func beginLoad(t *testing.T, callers []*caller) *load {
 	ctx, cancel := context.WithCancel(t.Context())
 	var calling sync.WaitGroup
 	l := &load{stop: func() { cancel(); calling.Wait() }}
@@ -56,12 +65,11 @@ func startLoad(t *testing.T, callers []*caller) *load {
 			}
 		}
 	})
-	l.awaitDecisions(t)
 	return l
 }
 
 func (y *tally) run(ctx context.Context) {
-	for decided := time.Now(); ctx.Err() == nil; time.Sleep(callPause) {
+	for decided := time.Now(); ctx.Err() == nil; time.Sleep(max(callPause, y.pause)) {
 		tokens, err := y.call(y.key)
 		y.calls, y.tokens = y.calls+1, y.tokens+tokens
 		if err != nil {
@@ -83,13 +91,23 @@ func (l *load) awaitDecisions(t *testing.T) {
 	for _, each := range l.tallies {
 		each.streak.Store(0)
 	}
-	for _, each := range l.tallies {
-		want := int64(recoveredAfter)
-		if each.errors == unbounded {
-			want = 2 // the first may have been answered before
+	waiting := slices.Clone(l.tallies)
+	defer func() { // only a failed wait leaves any
+		for _, each := range waiting {
+			t.Errorf("%s gets no decisions", each.name)
 		}
-		harness.WaitFor(t, each.name+" gets decisions", func() bool { return each.streak.Load() >= want })
+	}()
+	harness.WaitFor(t, "all callers get decisions", func() bool {
+		waiting = slices.DeleteFunc(waiting, (*tally).hasRecovered)
+		return len(waiting) == 0
+	})
+}
+
+func (y *tally) hasRecovered() bool {
+	if y.errors == unbounded {
+		return y.streak.Load() >= 2 // the first may have been answered before
 	}
+	return y.streak.Load() >= recoveredAfter
 }
 
 // wantExact stops the load, and checks what planned changes guarantee.

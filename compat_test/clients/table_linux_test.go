@@ -13,10 +13,10 @@ const clientsPage = "start/redis-clients.md"
 
 // A clientRow is what the manual's two tables of clients say about one client.
 type clientRow struct {
-	send       string   // the code that sends CL.THROTTLE
-	settings   []string // the pieces of code for cluster mode
-	standalone string   // what a planned change causes on the standalone port
-	unplanned  string
+	send               string   // the code that sends CL.THROTTLE
+	settings           []string // the pieces of code for cluster mode
+	standaloneSettings []string // the same for the standalone port
+	standalone         string   // what a planned change causes on the standalone port
 }
 
 var (
@@ -42,7 +42,7 @@ func clientTable(t *testing.T) map[string]clientRow {
 		}
 		table[name] = clientRow{
 			send:     scriptName.ReplaceAllLiteralString(codeSpans(cells[1])[0], `"`+spans[script]+`"`),
-			settings: codeSpans(cells[2]), standalone: outcomes[i][2], unplanned: outcomes[i][3],
+			settings: codeSpans(cells[2]), standaloneSettings: codeSpans(cells[3]), standalone: outcomes[i][2],
 		}
 	}
 	return table

@@ -17,11 +17,12 @@ async function reserve (limiter, key) {
   return [7, reservation.decision]
 }
 
-async function main (way) {
+async function main (way, login) {
   let dropped = 0
   const onChargeDropped = (_, tokens) => { dropped += Math.max(tokens, 0) }
   const [call, options] = { check: [check, { timeoutMs: 60_000 }], default: [check, {}], reserve: [reserve, { onChargeDropped }] }[way]
-  const limiter = new Limiter(`redis://${process.env.CELLSERVER_HOST}:${process.env.CELLSERVER_PORT}`, options)
+  const address = `${process.env.CELLSERVER_HOST}:${process.env.CELLSERVER_PORT}`
+  const limiter = new Limiter(`redis://${login ? `${login}@` : ''}${address}`, options)
   for await (const key of createInterface({ input: process.stdin })) {
     const [tokens, decision] = await call(limiter, key)
     console.log(`${tokens - dropped} ${decision.error ?? ''}`)
@@ -30,4 +31,4 @@ async function main (way) {
   await limiter.close()
 }
 
-main(process.argv[3])
+main(...process.argv.slice(3))

@@ -30,7 +30,9 @@ call, options = {
     "default": (check, {}),
     "reserve": (reserve, {"on_charge_dropped": note_dropped}),
 }[sys.argv[1]]
-with Limiter("redis://{CELLSERVER_HOST}:{CELLSERVER_PORT}".format_map(os.environ), **options) as limiter:
+login = f"{sys.argv[2]}@" if len(sys.argv) > 2 else ""
+address = "{CELLSERVER_HOST}:{CELLSERVER_PORT}".format_map(os.environ)
+with Limiter(f"redis://{login}{address}", **options) as limiter:
     for line in sys.stdin:
         tokens, decision = call(limiter, line.strip())
         while dropped:
