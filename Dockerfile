@@ -20,7 +20,8 @@
 #     docker run -p 127.0.0.1:8080:8080 -v "$PWD/deploy/cellgate:/etc/cellgate:ro" \
 #         -e CELLGATE_RULES=/etc/cellgate/rules.yaml cellgate
 
-FROM --platform=$BUILDPLATFORM golang:1.27 AS build
+# Only BuildKit sets BUILDPLATFORM, and it is not the default before Docker 23.
+FROM --platform=${BUILDPLATFORM:-linux} golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
