@@ -8,8 +8,9 @@ on:
 permissions:
   contents: read
 
+# Each push has a group of its own. GitHub cancels a run that waits in a group, and the next would not test its changes.
 concurrency:
-  group: landing-${{ github.ref }}
+  group: landing-${{ github.event_name == 'push' && github.sha || github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
