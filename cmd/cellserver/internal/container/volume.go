@@ -51,7 +51,8 @@ func Explain(err error) error {
 	case uid != 0:
 		remedy = fmt.Sprintf(`add the line user: "%d:%d" to the Compose service, or --user %[1]d:%[2]d to docker run`, uid, gid)
 	case strings.HasPrefix(path+"/", volume+"/"):
-		remedy = fmt.Sprintf("run docker compose run --rm --user 0 --entrypoint chown SERVICE -R %d:%d %s", os.Getuid(), os.Getgid(), volume)
+		const asRoot = "--user 0 --cap-add CHOWN --cap-add DAC_OVERRIDE" // the service may have dropped all capabilities
+		remedy = fmt.Sprintf("run docker compose run --rm %s --entrypoint chown SERVICE -R %d:%d %s", asRoot, os.Getuid(), os.Getgid(), volume)
 	default:
 		remedy = "change its owner or its permissions"
 	}
