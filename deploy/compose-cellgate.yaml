@@ -5,6 +5,9 @@
 #
 # The store reads the example policies.conf beside this file. For your own, set POLICIES to the folder
 # that has your policies.conf, such as POLICIES=$PWD/limits. The container's user must be able to read both.
+#
+# The first up builds the images. After git pull, add --build to build them again.
+name: cellserver # as in compose.yaml, so the store keeps its data when you add cellgate
 x-hardened: &hardened
   mem_limit: 256m
   read_only: true
@@ -16,7 +19,7 @@ services:
     <<: *hardened
     build: ..
     image: cellserver:1.1.0
-    pull_policy: build # otherwise Compose first looks for this name on Docker Hub, where it is not ours
+    pull_policy: never # otherwise Compose first looks for this name on Docker Hub, where it is not ours
     environment: {REDISCLI_AUTH: "${PASSWORD:?the server needs a password}"}
     # The password goes into a file in memory, since ps would show an option. Compose cannot make a
     # secret of a variable for a read-only container.
@@ -34,7 +37,7 @@ services:
     <<: *hardened
     build: {context: .., target: cellgate}
     image: cellgate:1.1.0
-    pull_policy: build
+    pull_policy: never
     environment:
       CELLGATE_RULES: /etc/cellgate/rules.yaml
       # Unlike a URL in CELLGATE_STORE, these take any password without escaping.

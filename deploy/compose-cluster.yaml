@@ -4,8 +4,12 @@
 #     PASSWORD=... docker compose -f deploy/compose-cluster.yaml run --rm cli -h cellserver -p 6380 CL.THROTTLE user:1 15 30 60
 #
 # Any Redis client in this file's network can use cellserver:6380. That name leads to all nodes that run.
+#
+# The first up builds the image. After git pull, add --build to build it again.
+name: cellserver-cluster
 x-node: &node
   image: cellserver:1.1.0
+  pull_policy: never # otherwise Compose first looks for this name on Docker Hub, where it is not ours
   environment: {REDISCLI_AUTH: "${PASSWORD:?the nodes need a password}"}
   # The password goes into a file in memory, since ps would show an option. Compose cannot make a
   # secret of a variable for a read-only container.
@@ -27,17 +31,14 @@ services:
   node1:
     <<: *node
     build: .. # for all nodes, since several builds of one name can collide
-    pull_policy: build # otherwise Compose first looks for this name on Docker Hub, where it is not ours
     command: ["--cluster-announce-hostname", "node1"]
     volumes: ["data1:/data"]
   node2:
     <<: *node
-    pull_policy: never
     command: ["--cluster-announce-hostname", "node2"]
     volumes: ["data2:/data"]
   node3:
     <<: *node
-    pull_policy: never
     command: ["--cluster-announce-hostname", "node3"]
     volumes: ["data3:/data"]
   cli:

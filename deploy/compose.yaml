@@ -4,11 +4,14 @@
 #
 # It reads the example policies.conf beside this file. For your own, set POLICIES to the folder that
 # has your policies.conf, such as POLICIES=$PWD/limits. The container's user must be able to read both.
+#
+# The first up builds the image. After git pull, add --build to build it again.
+name: cellserver
 services:
   cellserver:
     build: ..
     image: cellserver:1.1.0
-    pull_policy: build # otherwise Compose first looks for this name on Docker Hub, where it is not ours
+    pull_policy: never # otherwise Compose first looks for this name on Docker Hub, where it is not ours
     environment: {REDISCLI_AUTH: "${PASSWORD:?the server needs a password}"}
     # The password goes into a file in memory, since ps would show an option. Compose cannot make a
     # secret of a variable for a read-only container.
