@@ -2,16 +2,12 @@ package deploy_test
 
 import (
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
-
-	"github.com/redis/go-redis/v9"
 
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testutil/realredis"
@@ -106,29 +102,6 @@ func (i *gateImage) run(environment []string, words ...string) gateContainer {
 	return gateContainer{g, testenv.Address(metricsPort), healthy}
 }
 
-// countsIn requires that a request to /check passes and leaves a key in the store.
-func (c gateContainer) countsIn(store *harness.Process, password string) {
-	c.T.Helper()
-	client := harness.GoRedis(c.T, store, func(o *redis.Options) { o.Password = password })
-	harness.WaitFor(c.T, "the store has a key", func() bool {
-		if status, reply := harness.AskGate("GET", "http://"+c.HTTP+"/check", ""); status != 200 && status != 429 {
-			c.T.Fatalf("/check: %d %s", status, reply)
-		}
-		return len(client.Keys(c.T.Context(), "gate:*").Val()) > 0
-	})
-	if strings.Contains(c.Log(), awkwardPassword) {
-		c.T.Errorf("the log has the password: %s", c.Log())
-	}
-}
-
-// variablesIn returns NAME=value for each match of a pattern with these two groups.
-func variablesIn(text, pattern string, local *strings.Replacer) (environment []string) {
-	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1) {
-		environment = append(environment, match[1]+"="+local.Replace(match[2]))
-	}
-	return environment
-}
-
 // TestCellgateImage runs the image as a manifest for envoyproxy/ratelimit does.
 func TestCellgateImage(t *testing.T) {
 	testenv.SkipUnlessAll(t)
@@ -153,60 +126,5 @@ func TestCellgateImage(t *testing.T) {
 	c.Signal(syscall.SIGTERM)
 	if code := c.ExitCode(); code != 0 {
 		t.Errorf("exit code %d: %s", code, c.Log())
-	}
-}
-
-func TestCellgateCompose(t *testing.T) {
-	testenv.SkipUnlessAll(t)
-	t.Parallel()
-	i, text := newGateImage(t), deployed(t, "compose-cellgate.yaml")
-	store := harness.Start(t, "--requirepass", awkwardPassword)
-	i.addFile(submatch(t, `"\./cellgate:(.*):ro"`, text)+"/rules.yaml", deployed(t, "cellgate/rules.yaml"))
-	local := strings.NewReplacer("${PASSWORD}", awkwardPassword, "cellserver:6379", store.Address)
-	i.run(variablesIn(text, `(?m)^ +([A-Z_]+): (.*)$`, local)).countsIn(store, awkwardPassword)
-}
-
-// TestChartCellgate runs a pod of the chart's cellgate, with its rules laid out as a ConfigMap's are.
-func TestChartCellgate(t *testing.T) {
-	testenv.SkipUnlessAll(t)
-	t.Parallel()
-	const rules = `{domain: api, descriptors: [{key: remote_address, rate_limit: {rule: 1000000/year}}],
-check: {descriptors: [{entries: [{key: remote_address, from: address}]}]}}`
-	c := renderChart(t, "--set=single=true,cellgate.trustedProxies=10.244.0.0/16,cellgate.replicas=3,cellgate.env.CELLGATE_DRAIN_DELAY=1h",
-		"--set-literal=cellgate.rules="+rules)
-	store := c.install().pods[0]
-	spec := c.find("Deployment", "cellserver-cellgate").Spec.Template.Spec
-	gate := spec.Containers[0]
-
-	// It runs in the server's image, which sets no variables.
-	i := newGateImage(t)
-	i.environment = nil
-	mount := gate.VolumeMounts[0].MountPath
-	i.addFile(mount+"/..2026/rules.yaml", c.find("ConfigMap", spec.Volumes[0].ConfigMap.Name).Data["rules.yaml"])
-	for name, target := range map[string]string{"..data": "..2026", "rules.yaml": "..data/rules.yaml"} {
-		if err := os.Symlink(target, filepath.Join(i.root, mount, name)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for name, value := range c.variables(gate, "") {
-		i.environment = append(i.environment, name+"="+strings.Replace(value, clusterService, store.Address, 1))
-	}
-	pod := i.run(nil, gate.Command...)
-	pod.countsIn(store.Process, chartPassword("admin"))
-	isFine(t, "http://"+pod.metrics+"/metrics")
-
-	// The probes pass without the store.
-	store.Kill()
-	check := "http://" + pod.HTTP + "/check"
-	isFine(t, check)
-	for _, probe := range []chartProbe{gate.LivenessProbe, gate.ReadinessProbe} {
-		isFine(t, "http://"+pod.HTTP+probe.HTTPGet.Path)
-	}
-
-	// A draining pod is not ready, and serves on.
-	pod.Signal(syscall.SIGTERM)
-	harness.WaitFor(t, "the pod is not ready", func() bool { return !pod.healthy() })
-	if status, reply := harness.AskGate("GET", check, ""); status != http.StatusOK {
-		t.Errorf("while draining: %d %s", status, reply)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -347,15 +346,6 @@ func (r *release) start(pods ...*managedNode) {
 		isFine(r.t, pod.httpURL+r.chart.server().LivenessProbe.HTTPGet.Path)
 		isFine(r.t, pod.httpURL+r.chart.server().ReadinessProbe.HTTPGet.Path)
 	}
-}
-
-// awaitNotReady waits until a pod fails its readiness probe for a reason.
-func (r *release) awaitNotReady(pod *managedNode, reason string) {
-	r.t.Helper()
-	harness.WaitFor(r.t, "the pod is not ready because "+reason, func() bool {
-		status, reply := harness.AskGate("GET", pod.httpURL+r.chart.server().ReadinessProbe.HTTPGet.Path, "")
-		return status == http.StatusServiceUnavailable && strings.Contains(reply, reason)
-	})
 }
 
 // loseVolume kills a pod and empties its directory.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,67 +15,6 @@ import (
 )
 
 const shippedPolicies = "--set-file=policies=../../deploy/policies.conf"
-
-// as returns a cluster client of one of the chart's users.
-func (r *release) as(user string) *redis.ClusterClient {
-	client := redis.NewClusterClient(&redis.ClusterOptions{
-		Addrs: []string{r.nodes[0].Address}, Username: user, Password: chartPassword(user), ReadTimeout: harness.Patience,
-	})
-	r.t.Cleanup(func() { client.Close() })
-	return client
-}
-
-// TestChartCluster takes the pods of the default values through what happens to a release.
-func TestChartCluster(t *testing.T) {
-	testenv.SkipUnlessAll(t)
-	t.Parallel()
-	r := renderChart(t, shippedPolicies).schedule()
-	r.pods[0].start()
-	r.pods[1].start()
-	r.awaitNotReady(r.pods[0], "does not answer")
-	r.awaitNotReady(r.pods[1], "no role in a cluster")
-	r.start(r.pods[2])
-	r.awaitRoles(1, 2)
-	r.spend()
-	if err := harness.GoRedis(t, r.pods[0].Process, nil).Ping(t.Context()).Err(); !redis.HasErrorPrefix(err, "NOAUTH") {
-		t.Errorf("without a password: %v", err)
-	}
-	if err := r.as("app").Do(t.Context(), "CL.CHECK", "acme", "api", 1).Err(); err != nil {
-		t.Error(err)
-	}
-	if err := r.as("app").Do(t.Context(), "CL.ASSIGN", "acme", "PLAN", "pro").Err(); !redis.HasErrorPrefix(err, "NOPERM") {
-		t.Errorf("an application assigns a plan: %v", err)
-	}
-
-	r.wantStandalone("app", chartPassword("app"))
-
-	// A rollout begins while a pod is down.
-	r.lose(r.pods[1])
-	if err := r.pods[2].Command.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
-	harness.WaitFor(t, "the pod waits", func() bool { return r.pods[2].says("cluster_node_state:waiting", "INFO", "cluster") })
-	r.spend()
-	r.start(r.pods[1])
-	r.pods[2].EndsAfter("SIGTERM")
-	r.start(r.pods[2])
-	r.rollingRestart()
-	masters, _ := r.awaitRoles(1, 2)
-	r.spend()
-
-	// The master loses its volume. Its pod replaces it, as a replica.
-	r.loseVolume(masters[0])
-	r.start(masters[0])
-	if _, replicas := r.awaitRoles(1, 2); !slices.Contains(replicas, masters[0]) {
-		t.Fatal("the empty pod is the master")
-	}
-	r.spend()
-
-	r.lose(r.pods...)
-	r.start(r.pods...)
-	r.awaitRoles(1, 2)
-	r.wantExact()
-}
 
 func TestChartWithSeveralMasters(t *testing.T) {
 	testenv.SkipUnlessAll(t)

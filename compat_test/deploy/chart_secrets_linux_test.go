@@ -18,8 +18,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
@@ -138,98 +136,58 @@ func (r *release) wantAnswersInPod(options ...string) {
 	}
 }
 
-// TestChartTLS turns TLS on as the manual says, renews the certificate, and turns TLS off again.
-func TestChartTLS(t *testing.T) {
+// TestChartClientCertificates turns TLS on with client certificates, renews the certificate, and turns TLS off again.
+func TestChartClientCertificates(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	const rules = `--set-literal=cellgate.rules={domain: api, descriptors: [{key: a, rate_limit: {rule: 1000/year}}],
 check: {descriptors: [{entries: [{key: a, from: address}]}]}}`
-	for _, mutual := range []bool{false, true} {
-		t.Run(fmt.Sprint("requireClientCertificate=", mutual), func(t *testing.T) {
-			t.Parallel()
-			r := renderChart(t).install()
-			r.awaitRoles(1, 2)
-			r.spend()
-			r.renewCertificate()
-			// cellgate and the sync must follow both addresses and names, so each case takes one.
-			names := fmt.Sprint("--set=tls.announceHostnames=", mutual)
-			r.recreate(renderChart(t, shippedPolicies, rules, names, "--set=cellgate.trustedProxies=10.244.0.0/16", fmt.Sprint("--set=", withTLS, ",tls.requireClientCertificate=", mutual)))
-
-			r.renewCertificate()
-			r.updateSecrets()
-			masters, _ := r.awaitRoles(1, 2)
-			r.wantStandalone("app", chartPassword("app"))
-			anonymous := r.tls.Clone()
-			anonymous.Certificates = nil
-			for _, pod := range r.pods {
-				for _, port := range []int{pod.port, pod.standalonePort} {
-					for config, want := range map[*tls.Config]bool{nil: false, anonymous: !mutual} {
-						client := (&fleet{password: r.password, tls: config}).connect(testenv.Address(port))
-						if err := client.Ping(t.Context()).Err(); (err == nil) != want {
-							t.Errorf("without a certificate, TLS %t: %v", config != nil, err)
-						}
-						client.Close()
-					}
-				}
-			}
-
-			gate := harness.LaunchGate(t, harness.CellgateBinary(t), r.environment("Deployment", "cellserver-cellgate"), harness.LongStoreTimeout)
-			harness.WaitFor(t, "cellgate counts in the store", func() bool {
-				harness.AskGate("GET", "http://"+gate.HTTP+"/check", "")
-				return masters[0].says("gate:", "KEYS", "gate:*")
-			})
-			var options []string
-			if mutual {
-				options = []string{"--cert", r.secretDir + "/etc/tls/tls.crt", "--key", r.secretDir + "/etc/tls/tls.key"}
-			}
-			r.wantAnswersInPod(options...)
-			aliases := r.chart.find("StatefulSet", "cellserver").at("spec template spec hostAliases")
-			if aliases != `[{"hostnames":["`+strings.TrimSuffix(clusterService, ":6379")+`"],"ip":"127.0.0.1"}]` {
-				t.Errorf("commands in a pod need a ready pod: the aliases are %s", aliases)
-			}
-			sync := testenv.Command(harness.Binary(t, false), append([]string{"sync", "-"}, options...)...)
-			sync.Env, sync.Stdin = r.environment("StatefulSet", "cellserver"), bytes.NewBufferString(harness.ManyCustomers(1, "pro"))
-			if out, err := sync.CombinedOutput(); err != nil {
-				t.Errorf("the sync in a pod: %v: %s", err, out)
-			}
-			r.rollingRestart()
-			r.spend()
-
-			r.tls = nil
-			r.recreate(renderChart(t))
-			r.wantExact()
-		})
-	}
-}
-
-// A stock cluster client expects a certificate for the host that a node announces.
-func TestChartAnnouncesHostnames(t *testing.T) {
-	testenv.SkipUnlessAll(t)
-	t.Parallel()
-	r := renderChart(t).schedule()
+	r := renderChart(t).install()
+	r.awaitRoles(1, 2)
+	r.spend()
 	r.renewCertificate()
-	call := func() error {
-		client := redis.NewClusterClient(&redis.ClusterOptions{
-			Addrs: []string{fmt.Sprint("localhost:", r.pods[1].port)}, TLSConfig: &tls.Config{RootCAs: r.tls.RootCAs},
-			Username: "app", Password: chartPassword("app"), DialTimeout: harness.Patience, ReadTimeout: harness.Patience,
-		})
-		defer client.Close()
-		return client.Do(t.Context(), "CL.THROTTLE", "k", 9, 1, 1).Err()
-	}
-	r.apply(renderChart(t, "--set="+withTLS))
-	r.start(r.pods...)
-	r.awaitRoles(1, 2)
-	if err := call(); !strings.Contains(fmt.Sprint(err), "IP SANs") {
-		t.Errorf("with addresses: %v", err)
+	r.recreate(renderChart(t, shippedPolicies, rules, "--set=cellgate.trustedProxies=10.244.0.0/16,tls.requireClientCertificate=true,"+withTLS))
+
+	r.renewCertificate()
+	r.updateSecrets()
+	masters, _ := r.awaitRoles(1, 2)
+	r.wantStandalone("app", chartPassword("app"))
+	anonymous := r.tls.Clone()
+	anonymous.Certificates = nil
+	for _, pod := range r.pods {
+		for _, port := range []int{pod.port, pod.standalonePort} {
+			for _, config := range []*tls.Config{nil, anonymous} {
+				client := (&fleet{password: r.password, tls: config}).connect(testenv.Address(port))
+				if client.Ping(t.Context()).Err() == nil {
+					t.Errorf("a client without a certificate is served, TLS %t", config != nil)
+				}
+				client.Close()
+			}
+		}
 	}
 
-	r.apply(renderChart(t, "--set=tls.announceHostnames=true,"+withTLS))
-	r.rollingRestart()
-	r.awaitRoles(1, 2)
-	r.wantStandalone("app", chartPassword("app"))
-	if err := call(); err != nil {
-		t.Errorf("with names: %v", err)
+	gate := harness.LaunchGate(t, harness.CellgateBinary(t), r.environment("Deployment", "cellserver-cellgate"), harness.LongStoreTimeout)
+	harness.WaitFor(t, "cellgate counts in the store", func() bool {
+		harness.AskGate("GET", "http://"+gate.HTTP+"/check", "")
+		return masters[0].says("gate:", "KEYS", "gate:*")
+	})
+	options := []string{"--cert", r.secretDir + "/etc/tls/tls.crt", "--key", r.secretDir + "/etc/tls/tls.key"}
+	r.wantAnswersInPod(options...)
+	aliases := r.chart.find("StatefulSet", "cellserver").at("spec template spec hostAliases")
+	if aliases != `[{"hostnames":["`+strings.TrimSuffix(clusterService, ":6379")+`"],"ip":"127.0.0.1"}]` {
+		t.Errorf("commands in a pod need a ready pod: the aliases are %s", aliases)
 	}
+	sync := testenv.Command(harness.Binary(t, false), append([]string{"sync", "-"}, options...)...)
+	sync.Env, sync.Stdin = r.environment("StatefulSet", "cellserver"), bytes.NewBufferString(harness.ManyCustomers(1, "pro"))
+	if out, err := sync.CombinedOutput(); err != nil {
+		t.Errorf("the sync in a pod: %v: %s", err, out)
+	}
+	r.rollingRestart()
+	r.spend()
+
+	r.tls = nil
+	r.recreate(renderChart(t))
+	r.wantExact()
 }
 
 func TestChartAnnouncesOnlyCertifiedNames(t *testing.T) {

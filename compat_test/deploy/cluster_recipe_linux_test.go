@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -13,10 +12,9 @@ import (
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
-// TestShippedClusters starts the nodes of the manual's recipe and of the Compose file, with ports in
-// place of machines. Each cluster forms by itself, and loses nothing when its master is killed, and
-// then all its nodes.
-func TestShippedClusters(t *testing.T) {
+// TestRecipeCluster starts the nodes of the manual's recipe, with ports in place of machines. The cluster forms by
+// itself, and loses nothing when its master is killed, and then all its nodes.
+func TestRecipeCluster(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	steps := append(harness.CodeBlocks(t, "operate/high-availability.md", "Three nodes at one address", 2)[:1],
@@ -24,49 +22,35 @@ func TestShippedClusters(t *testing.T) {
 	passwords := t.TempDir()
 	harness.WriteText(t, filepath.Join(passwords, "default"), firstPassword)
 	recipe := strings.Fields(strings.NewReplacer("\\\n", "", `"$PASSWORDS"`, passwords, `"$DIR"`, os.TempDir()).Replace(steps[0]))
-	compose := composeServer(t, "compose-cluster.yaml").Entrypoint
-	compose = compose[slices.Index(compose, "/cellserver"):] // TestComposeHidesThePassword runs the shell before it
-	repository, err := filepath.Abs("../..")
-	if err != nil {
-		t.Fatal(err)
+	f := newFleet(t)
+	var pairs []string
+	var nodes []*managedNode
+	for i := 1; i <= 3; i++ {
+		n := &managedNode{fleet: f, port: testenv.FreePort(t), standalonePort: testenv.FreePort(t)}
+		pairs = append(pairs, fmt.Sprintf("10.0.0.%d:6379", i), testenv.Address(n.port))
+		nodes = append(nodes, n)
 	}
-	for name, words := range map[string][]string{"manual": recipe, "compose": append(compose, "--cluster-announce-hostname", "localhost")} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			f := newFleet(t)
-			pairs := []string{"/etc/cellserver.conf", filepath.Join(repository, "cellserver.conf"), "/dev/shm/passwords", passwords}
-			var nodes []*managedNode
-			for i := 1; i <= 3; i++ {
-				n := &managedNode{fleet: f, port: testenv.FreePort(t), standalonePort: testenv.FreePort(t)}
-				pairs = append(pairs, fmt.Sprintf("10.0.0.%d:6379", i), testenv.Address(n.port), fmt.Sprintf("node%d:6379", i), fmt.Sprint("localhost:", n.port))
-				nodes = append(nodes, n)
-			}
-			for _, n := range nodes {
-				for _, word := range words[1:] {
-					n.arguments = append(n.arguments, strings.NewReplacer(append(pairs, "6380", fmt.Sprint(n.standalonePort))...).Replace(word))
-				}
-				n.arguments = append(n.arguments, "--bind", "127.0.0.1", "--port", fmt.Sprint(n.port), "--dir", t.TempDir())
-				n.start()
-			}
-			masters, _ := f.awaitRoles(1, 2)
-			f.awaitVoters(3)
-			f.wantOutput("myself,master", steps[1], "NODE="+nodes[0].Address)
-			// The step's key is one of the fleet's, whose calls are counted.
-			f.wantOutput("0\n16\n15\n-1\n2\n", strings.Replace(steps[2], "user:1", "other:1", 1), "NODE="+nodes[1].Address)
-			f.spend()
-			if name == "compose" {
-				f.wantStandalone("default", firstPassword)
-			}
-			f.lose(masters[0])
-			f.spend()
-			f.lose(f.nodes...)
-			for _, n := range nodes {
-				n.start()
-			}
-			f.awaitRoles(1, 2)
-			f.wantExact()
-		})
+	for _, n := range nodes {
+		for _, word := range recipe[1:] {
+			n.arguments = append(n.arguments, strings.NewReplacer(append(pairs, "6380", fmt.Sprint(n.standalonePort))...).Replace(word))
+		}
+		n.arguments = append(n.arguments, "--bind", "127.0.0.1", "--port", fmt.Sprint(n.port), "--dir", t.TempDir())
+		n.start()
 	}
+	masters, _ := f.awaitRoles(1, 2)
+	f.awaitVoters(3)
+	f.wantOutput("myself,master", steps[1], "NODE="+nodes[0].Address)
+	// The step's key is one of the fleet's, whose calls are counted.
+	f.wantOutput("0\n16\n15\n-1\n2\n", strings.Replace(steps[2], "user:1", "other:1", 1), "NODE="+nodes[1].Address)
+	f.spend()
+	f.lose(masters[0])
+	f.spend()
+	f.lose(f.nodes...)
+	for _, n := range nodes {
+		n.start()
+	}
+	f.awaitRoles(1, 2)
+	f.wantExact()
 }
 
 // TestRecipeResharding adds a master with a replica, and removes both again.

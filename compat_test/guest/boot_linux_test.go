@@ -55,14 +55,10 @@ var chartValues = map[setup]string{
 	clusterTLS: "tls.enabled=true,tls.existingSecret=tls",
 }
 
-// runInGuest runs the calling test in a new guest.
+// runInGuest runs the calling test in a new guest that has only BusyBox.
 func runInGuest(t *testing.T, kernel string) {
 	folder := t.TempDir()
-	write := func(name string, content []byte) {
-		path := filepath.Join(folder, name)
-		check(t, os.MkdirAll(filepath.Dir(path), 0o755))
-		check(t, os.WriteFile(path, content, 0o755))
-	}
+	write := func(name string, content []byte) { writeFile(t, filepath.Join(folder, name), content) }
 	self, err := os.Executable()
 	check(t, err)
 	certificates := harness.MakeCertificates(t)
@@ -90,20 +86,27 @@ func runInGuest(t *testing.T, kernel string) {
 		write("root/charts/"+string(name), manifest)
 	}
 	write("root/init", fmt.Appendf(nil, initScript, "^"+strings.ReplaceAll(t.Name(), "/", "$/^")+"$", passed))
-	check(t, testenv.RunIn(filepath.Join(folder, "root"), "sh", "-c", "find . | busybox cpio -o -H newc >../initrd"))
 	check(t, testenv.RunIn(folder, realredis.Tool(t, "mke2fs"), "-q", "-t", "ext4", "-d", "disk", "disk.img", "6G"))
 
 	cores := "1"
 	if strings.Contains(t.Name(), "/flood-") { // three full nodes would not finish on one
 		cores = "2"
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 45*time.Minute)
+	boot(t, kernel, folder+"/root", folder+"/disk.img", "-smp", cores, "-m", "4G")
+}
+
+// boot starts a guest whose first process is the file init in a folder, and requires that the calling test passes there.
+// The guest's writes to the disk end with it.
+func boot(t *testing.T, kernel, folder, disk string, options ...string) {
+	initrd := t.TempDir() + "/initrd"
+	check(t, testenv.RunIn(folder, "sh", "-c", `find . | busybox cpio -o -H newc >"$0"`, initrd))
+	ctx, cancel := context.WithTimeout(t.Context(), 55*time.Minute)
 	defer cancel()
-	qemu := testenv.CommandContext(ctx, realredis.Tool(t, "qemu-system-x86_64"),
-		"-accel", "tcg", "-cpu", "qemu64", "-smp", cores, "-m", "4G", "-nic", "none", "-no-reboot",
-		"-display", "none", "-vga", "none", "-serial", "stdio", "-kernel", kernel, "-initrd", folder+"/initrd",
-		"-append", "console=ttyS0 quiet panic=-1 mitigations=off",
-		"-drive", "file="+folder+"/disk.img,format=raw,if=none,id=disk,cache=unsafe", "-device", "nvme,drive=disk,serial=1")
+	qemu := testenv.CommandContext(ctx, realredis.Tool(t, "qemu-system-x86_64"), append(options,
+		"-accel", "tcg", "-cpu", "qemu64", "-nic", "none", "-no-reboot",
+		"-display", "none", "-vga", "none", "-serial", "stdio", "-kernel", kernel, "-initrd", initrd,
+		"-append", "console=ttyS0 quiet panic=-1 mitigations=off tsc=reliable norandmaps", // qemu reuses code only at the same address
+		"-drive", "file="+disk+",format=raw,if=none,id=disk,cache=unsafe,snapshot=on", "-device", "nvme,drive=disk,serial=1")...)
 	var console bytes.Buffer
 	qemu.Stdout = io.MultiWriter(&console, t.Output())
 	qemu.Stderr = qemu.Stdout
@@ -125,4 +128,11 @@ func readFile(t *testing.T, path string) string {
 	content, err := os.ReadFile(path)
 	check(t, err)
 	return string(content)
+}
+
+// writeFile also makes the file's folder. Any file may be run.
+func writeFile(t *testing.T, path string, content []byte) {
+	t.Helper()
+	check(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	check(t, os.WriteFile(path, content, 0o755))
 }

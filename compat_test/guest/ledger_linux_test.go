@@ -1,79 +1,121 @@
 package guest_test
 
 import (
-	"bytes"
-	"os"
-	"os/exec"
+	"context"
+	"crypto/rand"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/testutil/memledger"
-	"github.com/cellserver/cellserver/internal/testutil/respclient"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/cellserver/cellserver/compat_test/internal/harness"
+	"github.com/cellserver/cellserver/limiter"
 )
 
-// keepBudgets fills a server with monthly budgets in the month's last hour. Floods, slow readers, many
-// connections and a restart then cost none of them.
-func keepBudgets(t *testing.T, s setup, mib int) {
-	check(t, exec.Command("/bin/date", "-u", "-s", "2040-01-31 23:01:00").Run()) // the guest's own clock
-	check(t, os.WriteFile("/etc/policies.conf", []byte(readFile(t, "/etc/policies.conf")+memledger.Policies), 0o644))
-	c := startContainer(t, s, 0, mib).ready()
-	dial := func() *respclient.Conn {
-		conn, err := c.dialUnix()
-		check(t, err)
-		return conn
-	}
-	nameBytes := 60 * mib // the emulator is slow, so few keys must fill the memory
-	l := memledger.New(t, dial(), memledger.Options{Seed: 1, NameBytes: nameBytes, Now: time.Now()})
-	keys := c.info("maxmemory") / nameBytes // more than fit
-	after := func(step string) {
-		t.Logf("%s, after %s: %d of %d KiB used, %d keys and %d clients evicted, %d calls refused; the group holds %d MiB, and %d MiB in sockets",
-			time.Now().Format(time.TimeOnly), step, c.info("used_memory")>>10, c.info("maxmemory")>>10, c.info("evicted_keys"), c.info("evicted_clients"), l.Refused,
-			c.groupFigure("memory.stat", "anon")>>20, c.groupFigure("memory.stat", "sock")>>20)
-		if !c.isReady() {
-			t.Error("the server is not ready after", step)
-		}
-	}
-	c.do("CL.CHECK", "acme", "api", "1") // so that the slow readers are a known caller
-	l.Open(2)
-	l.Call(50)
-	l.FloodShort(keys / 16)
-	after("the first calls")
-	l.Fill(2 * keys)
-	after("the budgets")
-	l.FloodShort(keys / 16)
-	after("a flood")
+const (
+	ledgerLimit = 1_000_000 // also that of the shipped policy tokens
+	callTimeout = 3 * time.Second
+)
 
-	var slow []*respclient.Conn
-	var sending sync.WaitGroup
-	// The manual asks for 32 KB of free memory for each of them, and a quarter of the limit is free at most.
-	for i := range 4 * mib {
-		conn, err := c.dial(6379)
-		check(t, err)
-		slow = append(slow, conn)
-		if i < 3 {
-			_, _ = conn.Write(respclient.Append(nil, "KEYS", "*"))
-		}
-	}
-	pipeline := bytes.Repeat(checkCall, 4000)
-	for _, conn := range slow {
-		sending.Go(func() { _, _ = conn.Write(pipeline) }) // it may be evicted
-	}
-	l.FloodShort(keys / 32)
-	l.AddBudgets(keys / 50)
-	l.Call(50)
-	after("the slow readers")
-	for _, conn := range slow {
-		_ = conn.Close()
-	}
-	sending.Wait()
+// A caller takes a token from a key, and returns how many remain.
+type caller func(key string) (remaining int64, err error)
 
-	c.stop()
-	c.start()
-	c.ready()
-	l.Use(dial())
-	l.FloodShort(keys / 16)
-	l.Call(50)
-	after("a restart")
-	l.Verify()
+// plainCaller is a stock client that repeats no call.
+func plainCaller(t *testing.T, options redis.Options) caller {
+	options.MaxRetries, options.DialerRetries, options.DialTimeout, options.ReadTimeout = -1, 1, callTimeout, callTimeout
+	client := redis.NewClient(&options)
+	t.Cleanup(func() { client.Close() })
+	return func(key string) (int64, error) {
+		reply, err := client.Do(context.Background(), "CL.THROTTLE", key, "WINDOW", ledgerLimit, 36500*86400).Int64Slice()
+		if err != nil {
+			return 0, err
+		}
+		return reply[2], nil
+	}
+}
+
+// libraryCaller is package limiter, on a policy.
+func libraryCaller(t *testing.T, config limiter.Config) caller {
+	config.Timeout = callTimeout
+	l := harness.OpenLimiterAsIs(t, config)
+	return func(key string) (int64, error) {
+		decision := l.Check(context.Background(), key, limiter.Policy{Name: "tokens"})
+		if decision.Err != nil {
+			return 0, decision.Err
+		}
+		return decision.Limits[0].Remaining, nil
+	}
+}
+
+// A ledger makes a few calls a second until its test ends, and fails the test if a count is lost or doubled.
+type ledger struct {
+	t         *testing.T
+	name, key string
+
+	sync.Mutex // held during a call
+	call       caller
+	made, used int64
+	answered   int64
+	lastAnswer time.Time
+	lastError  error
+
+	failed       int // since the last report
+	longestPause time.Duration
+}
+
+func keepLedger(t *testing.T, name string, call caller) *ledger {
+	l := &ledger{t: t, name: name, key: rand.Text(), call: call, lastAnswer: time.Now()}
+	var running sync.WaitGroup
+	running.Go(func() {
+		for ; t.Context().Err() == nil; time.Sleep(250 * time.Millisecond) {
+			l.enter()
+		}
+	})
+	t.Cleanup(running.Wait)
+	l.awaitAnswers(t)
+	return l
+}
+
+func (l *ledger) enter() {
+	l.Lock()
+	defer l.Unlock()
+	l.made++
+	remaining, err := l.call(l.key)
+	if err != nil {
+		l.failed++
+		l.lastError = err
+		return
+	}
+	used := ledgerLimit - remaining
+	if isLost, isDoubled := used <= l.used, used > l.made; isLost || isDoubled {
+		l.t.Errorf("%s: the count went from %d to %d at call %d", l.name, l.used, used, l.made)
+	}
+	l.used, l.lastAnswer, l.longestPause = used, time.Now(), max(l.longestPause, time.Since(l.lastAnswer))
+	l.answered++
+}
+
+// use goes on with another client, as an application does after a restart.
+func (l *ledger) use(call caller) {
+	l.Lock()
+	defer l.Unlock()
+	l.call = call
+}
+
+// awaitAnswers waits until further calls have been answered, and reports how the calls have fared since the last time.
+func (l *ledger) awaitAnswers(t *testing.T) {
+	t.Helper()
+	l.Lock()
+	defer l.Unlock()
+	for wanted, began := l.answered+4, time.Now(); l.answered < wanted; {
+		if time.Since(began) > patience {
+			t.Fatalf("%s gets no answers: %v", l.name, l.lastError)
+		}
+		l.Unlock()
+		time.Sleep(250 * time.Millisecond)
+		l.Lock()
+	}
+	t.Logf("%s: the count is %d, %d calls have failed (last error: %v), and the longest pause was %.1f s",
+		l.name, l.used, l.failed, l.lastError, l.longestPause.Seconds())
+	l.failed, l.longestPause, l.lastError = 0, 0, nil
 }

@@ -94,8 +94,8 @@ users: [{name: test, user: {token: %q}}]
 
 // shell inherits only PATH, so that no command can reach a cluster of the developer's. Its
 // namespace does not exist yet.
-func (c *controlPlane) shell(t *testing.T, namespace string) shell {
-	return shell{t, []string{
+func (c *controlPlane) shell(t *testing.T, namespace string) harness.Shell {
+	return harness.Shell{T: t, Environment: []string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir(),
 		"KUBECONFIG=" + c.kubeconfig(t, namespace), "NAMESPACE=" + namespace,
 	}}

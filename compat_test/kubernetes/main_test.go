@@ -2,8 +2,7 @@
 // procedures on a real API server, with etcd and the controller manager.
 //
 // There is no kubelet and no scheduler. The tests report each pod as ready or finished, and none
-// runs. So probes, mounts, DNS, the Services' routing, NetworkPolicies and placement stay untried.
-// compat_test/deploy runs the pods' commands as processes.
+// runs. That makes dozens of changes to a release quick. compat_test/guest runs real pods.
 package kubernetes_test
 
 import (
