@@ -82,12 +82,15 @@ func onDebian(t *testing.T, steps func(harness.Shell)) {
 // step runs a part of a test. A failure shows what a script prints, and ends the test, since each step builds on the last.
 func step(s harness.Shell, name, diagnosis string, run func(harness.Shell)) {
 	s.T.Helper()
-	began := time.Now()
-	if !s.T.Run(name, func(t *testing.T) { run(harness.Shell{T: t, Environment: s.Environment}) }) {
+	hasPassed := s.T.Run(name, func(t *testing.T) {
+		began := time.Now()
+		run(harness.Shell{T: t, Environment: s.Environment})
+		t.Logf("%s took %.0f s", t.Name(), time.Since(began).Seconds())
+	})
+	if !hasPassed {
 		out, _ := s.Try("set +e; exec 2>&1; " + diagnosis) // whatever it can find out
 		s.T.Fatal(out)
 	}
-	s.T.Logf("%s: %.0f s", name, time.Since(began).Seconds())
 }
 
 // await repeats a script until it succeeds.

@@ -1,8 +1,13 @@
 package guest_test
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
 	"net"
+	"net/http"
 	"regexp"
 	"strings"
 	"testing"
@@ -141,7 +146,7 @@ func testCompose(s harness.Shell) {
 	s.Run(up)
 	s.Run("redis-cli -e CL.CHECK acme api 1")
 	wantGuarded(s, server)
-	dialServer := dialAny(s, "6379", server)
+	dialServer := dialAny(server, "6379")
 	ledger := keepLedger(s.T, "the client", plainCaller(s.T, redis.Options{Password: composePassword, Dialer: dialServer}))
 
 	s.Run("kill -9 $(docker inspect -f {{.State.Pid}} " + server + ")") // after docker kill, there would be no restart
@@ -167,14 +172,24 @@ func testCompose(s harness.Shell) {
 	}
 }
 
-// dialAny connects to any container whose name matches a pattern, as a name in their network would.
-func dialAny(s harness.Shell, port, pattern string) func(context.Context, string, string) (net.Conn, error) {
+// dialAny connects to any running container with a name, or a part of one, as a name in their network would. It asks the
+// engine itself, since the command docker would take a second of the guest's time for each connection.
+func dialAny(name, port string) func(context.Context, string, string) (net.Conn, error) {
+	engine := http.Client{Transport: &http.Transport{
+		DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", "/run/docker.sock") },
+	}}
 	return func(context.Context, string, string) (net.Conn, error) {
-		ip, err := s.Try("docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' $(docker ps -qf name=" + pattern + " | shuf -n 1)")
+		response, err := engine.Get(`http://docker/containers/json?filters={"name":["` + name + `"]}`)
 		if err != nil {
 			return nil, err
 		}
-		return net.DialTimeout("tcp", net.JoinHostPort(ip, port), callTimeout)
+		defer response.Body.Close()
+		containers, err := io.ReadAll(response.Body)
+		addresses := regexp.MustCompile(`"IPAddress":"([\d.]+)"`).FindAllSubmatch(containers, -1)
+		if len(addresses) == 0 {
+			return nil, cmp.Or(err, errors.New("no container runs"))
+		}
+		return net.DialTimeout("tcp", net.JoinHostPort(string(addresses[rand.N(len(addresses))][1]), port), callTimeout)
 	}
 }
 
@@ -185,7 +200,7 @@ func testComposeCluster(s harness.Shell) {
 	s.Run(up)
 	wantGuarded(s, "cellserver-cluster-node1-1")
 	s.Want(call+" | xargs", "0 16 15 -1 2")
-	dialNode := dialAny(s, "6380", "cellserver-cluster-node")
+	dialNode := dialAny("cellserver-cluster-node", "6380")
 	ledger := keepLedger(s.T, "the client", plainCaller(s.T, redis.Options{Password: composePassword, Dialer: dialNode}))
 
 	// The other network takes the cluster's addresses.
@@ -194,8 +209,7 @@ func testComposeCluster(s harness.Shell) {
 
 	master := s.Run(`docker compose exec node1 redis-cli CLUSTER NODES | grep master | grep -o 'node[123]'`)
 	func() {
-		ledger.Lock() // a crash may lose a call that is on its way to the replicas
-		defer ledger.Unlock()
+		defer ledger.hold()()
 		await(s, "docker compose exec "+master+" /cellserver status --nodes-only")
 		s.Run("docker compose kill " + master)
 	}()

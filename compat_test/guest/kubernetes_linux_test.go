@@ -68,7 +68,7 @@ func testRelease(s harness.Shell) {
 	r.step("TLS", r.turnOnTLS)
 	step(s, "uninstall", "", func(s harness.Shell) {
 		s.Run("systemctl restart coredns; helm uninstall cellserver") // no cache keeps the pods' names alive
-		s.Run("kubectl wait pods --all --for delete --timeout 3m") // after ten, the kubelet would kill them
+		s.Run("kubectl wait pods --all --for delete --timeout 3m")    // after ten, the kubelet would kill them
 		s.Want("kubectl get secret/cellserver pvc/data-cellserver-0 -o name | wc -l", "2")
 	})
 }
@@ -186,10 +186,8 @@ func (r *release) deleteWhileAnotherIsDown(s harness.Shell) {
 func (r *release) freezeMaster(s harness.Shell) {
 	master := r.pod(s, "master")
 	func() {
-		r.standalone.Lock() // a crash may lose a call that is on its way to the replicas
-		defer r.standalone.Unlock()
-		r.cluster.Lock()
-		defer r.cluster.Unlock()
+		defer r.standalone.hold()()
+		defer r.cluster.hold()()
 		await(s, "kubectl exec "+master+" -- /cellserver status --nodes-only")
 		s.Run("kill -STOP " + processOf(master))
 	}()

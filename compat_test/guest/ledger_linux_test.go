@@ -102,6 +102,16 @@ func (l *ledger) use(call caller) {
 	l.call = call
 }
 
+// hold makes no calls until its result is called. A test crashes a master meanwhile, once the replicas are in sync,
+// since a crash may lose a call that is on its way to them.
+func (l *ledger) hold() (release func()) {
+	l.Lock()
+	return func() {
+		l.lastAnswer = time.Now()
+		l.Unlock()
+	}
+}
+
 // awaitAnswers waits until further calls have been answered, and reports how the calls have fared since the last time.
 func (l *ledger) awaitAnswers(t *testing.T) {
 	t.Helper()
@@ -115,7 +125,6 @@ func (l *ledger) awaitAnswers(t *testing.T) {
 		time.Sleep(250 * time.Millisecond)
 		l.Lock()
 	}
-	t.Logf("%s: the count is %d, %d calls have failed (last error: %v), and the longest pause was %.1f s",
-		l.name, l.used, l.failed, l.lastError, l.longestPause.Seconds())
-	l.failed, l.longestPause, l.lastError = 0, 0, nil
+	t.Logf("%s: count %d, failed calls %d, longest pause %.1f s", l.name, l.used, l.failed, l.longestPause.Seconds())
+	l.failed, l.longestPause = 0, 0
 }
