@@ -20,7 +20,7 @@ import (
 
 const (
 	startDocker   = "compat_test/guest/testdata/start-docker $PWD/Dockerfile " + oldClone + "/Dockerfile"
-	containerLogs = "docker ps -a; docker ps -aq | xargs -tn 1 docker logs --tail 30"
+	containerLogs = "docker ps -a; docker ps -aq | xargs -rtn 1 docker logs --tail 30"
 
 	// composePassword has what means something to a shell, to Compose or in a URL.
 	composePassword = `-n a:b@c/d "$HOME" 'ä' %s *`

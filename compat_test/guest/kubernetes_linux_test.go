@@ -56,6 +56,7 @@ func testRelease(s harness.Shell) {
 	s.Run(forRegistry(inManual(s.T, kubernetesPage, "Installing", 1)) + oneMachine + withFiles)
 	r := openRelease(s)
 	s.Run(hasMaxmemory(r.cli("cellserver"), 176))
+	s.WantRefused("redis-cli -e -h cellserver-standalone PING", "NOAUTH")
 	s.WantRefused(r.cli("cellserver-standalone")+"--user app --pass "+r.app+" CL.ASSIGN acme PLAN pro", "NOPERM")
 	r.step("deleted master", func(s harness.Shell) { s.Run("kubectl delete pod " + r.pod(s, "master")) })
 	r.step("frozen master", r.freezeMaster)
@@ -64,6 +65,9 @@ func testRelease(s harness.Shell) {
 		s.Run(strings.ReplaceAll(inManual(s.T, kubernetesPage, "Replacing a pod's volume", 0), "cellserver-1", r.pod(s, "slave")))
 	})
 	r.step("policies and password", r.changePoliciesAndPassword)
+	r.step("bad change", func(s harness.Shell) { // which the check Job cannot see
+		s.WantRefused(upgrade+"--set 'config=include /missing.conf' --rollback-on-failure --timeout 2m", "has been rolled back")
+	})
 	r.step("all pods", func(s harness.Shell) { s.Run("kubectl delete pods --all --timeout 3m") })
 	r.step("TLS", r.turnOnTLS)
 	step(s, "uninstall", "", func(s harness.Shell) {
