@@ -20,8 +20,10 @@
 #     docker run -p 127.0.0.1:8080:8080 -v "$PWD/deploy/cellgate:/etc/cellgate:ro" \
 #         -e CELLGATE_RULES=/etc/cellgate/rules.yaml cellgate
 
-# Only BuildKit sets BUILDPLATFORM, and it is not the default before Docker 23.
-FROM --platform=${BUILDPLATFORM:-linux} golang:1.27 AS build
+# The compiler runs on the building machine's processor. Debian 12's builders do not set BUILDPLATFORM: its Docker then
+# needs the word linux, and its Podman needs an empty value, which it gets because it does not see NATIVE here.
+ARG NATIVE=linux
+FROM --platform=${BUILDPLATFORM:-$NATIVE} golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
