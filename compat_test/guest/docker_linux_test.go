@@ -219,7 +219,7 @@ func testComposeCluster(s harness.Shell) {
 	s.Run("docker compose down")
 }
 
-// testComposeUpgrade keeps the volume of the last release, which the project's folder has named.
+// testComposeUpgrade follows the changelog's step that keeps the volume of 1.0.0, whose project had no name of its own.
 func testComposeUpgrade(s harness.Shell) {
 	up, _ := composeUp(s.T, "deploy/compose.yaml")
 	s.Run("cd " + oldClone + "; " + up)

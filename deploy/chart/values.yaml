@@ -58,7 +58,7 @@ replicas: 2
 # One pod instead of a cluster. It has no failover.
 single: false
 
-# Each pod needs a machine of its own. Turn this off only to try the chart on a smaller cluster, which may need a lower cpu too.
+# Each pod needs a machine of its own. Turn this off only to try the chart on a smaller cluster, and lower cpu too.
 onePodPerMachine: true
 
 # How long a pod that is to stop may wait for another that is down: by default 600, or 60 with single.
