@@ -53,10 +53,9 @@ func newGateImage(t *testing.T) *gateImage {
 type gateContainer struct {
 	*harness.Gate
 	metrics string // host:port
-	healthy func() bool
 }
 
-// run starts a command, or else the entry point, on free ports and waits for the health check.
+// run starts a command on free ports and waits for the health check.
 func (i *gateImage) run(environment []string, words ...string) gateContainer {
 	t := i.t
 	t.Helper()
@@ -82,9 +81,6 @@ func (i *gateImage) run(environment []string, words ...string) gateContainer {
 		t.Error("the container is healthy before it runs")
 	}
 
-	if words == nil {
-		words = jsonWords(t, i.line(`ENTRYPOINT (.*)`))
-	}
 	g.Command = inside(words)
 	g.Command.Stdout, g.Command.Stderr = g, g
 	if err := g.Command.Start(); err != nil {
@@ -99,7 +95,7 @@ func (i *gateImage) run(environment []string, words ...string) gateContainer {
 	if g.HasEnded() {
 		t.Fatalf("it does not start: %s", g.Log())
 	}
-	return gateContainer{g, testenv.Address(metricsPort), healthy}
+	return gateContainer{g, testenv.Address(metricsPort)}
 }
 
 // TestCellgateImage runs the image as a manifest for envoyproxy/ratelimit does.

@@ -3,7 +3,6 @@ package deploy_test
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -15,9 +14,9 @@ import (
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
-// wantBudgetsKept starts a server three times by one command: on a dump.rdb that a server without the
+// wantBudgetsKept starts a server three times with the same arguments: on a dump.rdb that a server without the
 // AOF has left in its folder, and twice after kill -9. All plans and usage must be there each time.
-func wantBudgetsKept(t *testing.T, folder string, command func(more ...string) *exec.Cmd) {
+func wantBudgetsKept(t *testing.T, folder, arguments string) {
 	testenv.AvoidMidnight(t)
 	use := func(client *redis.Client, id string) {
 		for _, words := range [][]any{
@@ -37,8 +36,9 @@ func wantBudgetsKept(t *testing.T, folder string, command func(more ...string) *
 
 	for starts := 1; starts <= 3; starts++ {
 		port := testenv.FreePort(t)
-		server := command("--bind", "127.0.0.1", "--port", fmt.Sprint(port), "--metrics-port", "0", "--requirepass", "x")
-		server.Stderr = os.Stderr
+		server := testenv.Command(harness.Binary(t, false), append(strings.Fields(arguments),
+			"--bind", "127.0.0.1", "--port", fmt.Sprint(port), "--metrics-port", "0", "--requirepass", "x")...)
+		server.Dir, server.Stderr = folder, os.Stderr
 		if err := server.Start(); err != nil {
 			t.Fatal(err)
 		}
@@ -92,11 +92,7 @@ func TestRecipesKeepBudgets(t *testing.T) {
 	for arguments, page := range pages {
 		t.Run(filepath.Base(page), func(t *testing.T) {
 			folder := archiveFolder(t)
-			wantBudgetsKept(t, folder, func(more ...string) *exec.Cmd {
-				server := testenv.Command(harness.Binary(t, false), append(strings.Fields(arguments), more...)...)
-				server.Dir = folder
-				return server
-			})
+			wantBudgetsKept(t, folder, arguments)
 			for _, ignored := range []string{"../../.gitignore", "../../.dockerignore"} {
 				for _, written := range []string{"dump.rdb", "appendonlydir"} {
 					if _, err := os.Stat(filepath.Join(folder, written)); err != nil || !strings.Contains(harness.ReadText(t, ignored), written) {

@@ -281,7 +281,7 @@ func TestImageNamesTheLineToAdd(t *testing.T) {
 
 	// Under sh -c, Redis's image runs the server as root.
 	s.prepare("chown 0:0 data/dump.rdb; chmod 600 data/dump.rdb")
-	arguments := submatch(t, `SERVICE (.*?)\)`, refuses("--entrypoint chown"))
+	arguments := submatch(t, `SERVICE (.*?)\)`, refuses("--user 0 --cap-add CHOWN --cap-add DAC_OVERRIDE --entrypoint chown"))
 	s.user = 0
 	s.want(s.command(strings.Fields("/bin/chown "+arguments)...), 0, "")
 	s.user = usual
