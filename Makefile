@@ -51,7 +51,7 @@ latency:
 algorithms:
 	go run ./bench/compare algorithms
 
-# The plot in docs/how-to/choose-an-algorithm.md.
+# The plot in docs/reference/algorithms.md.
 plot:
 	go run ./bench/plot -out docs/algorithms.svg
 

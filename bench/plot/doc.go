@@ -6,7 +6,7 @@
 // The second shows the points that bench/compare latency -points has written. The captions and the
 // names of the curves are in that file too.
 //
-// The first shows what each algorithm admits from the same bursty traffic, for docs/how-to/choose-an-algorithm.md.
+// The first shows what each algorithm admits from the same bursty traffic, for docs/reference/algorithms.md.
 // The decisions are those of package engine, on a simulated clock. The traffic is seeded, so the
 // picture changes only if an algorithm does, and a test says so. The tests also search for the
 // worst bursts that the page states.

@@ -38,7 +38,7 @@ func mustAdmit(t *testing.T, decide decider, calls []time.Duration) []time.Durat
 	return starts
 }
 
-// The worst bursts of docs/how-to/choose-an-algorithm.md are reached, and never exceeded, by two kinds of traffic:
+// The worst bursts of docs/reference/algorithms.md are reached, and never exceeded, by two kinds of traffic:
 // a few calls followed by a flood, with every choice of their times on a grid, and random bursts.
 func TestWorstBurst(t *testing.T) {
 	const count, maxBurst, tick = 4, 2, period / 12

@@ -30,7 +30,7 @@ const (
 
 // TestLedger runs four processes against three distant nodes, and books each call that passes. After
 // every planned event, the server must have exactly that usage for each caller. A kill may cost what
-// docs/operate/what-is-lost.md says: the calls in flight can be lost, and the checks among them can count twice.
+// docs/operate/persistence.md says: the calls in flight can be lost, and the checks among them can count twice.
 func TestLedger(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	// Each case takes half a minute.

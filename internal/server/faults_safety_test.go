@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// This file checks that a count is lost or doubled only where docs/operate/what-is-lost.md says so.
+// This file checks that a count is lost or doubled only where docs/operate/persistence.md says so.
 
 const safety = "safety"
 
@@ -34,13 +34,13 @@ const restartedSuccessor = "a restarted replica succeeds a master that is cut of
 const maxLostSpan = 10*testTimeout + 12*time.Second + testTimeout
 
 func TestManualNamesTheLedgersLosses(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operate/what-is-lost.md")
+	page, err := os.ReadFile("../../docs/operate/persistence.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, row := range []loss{lossByKill, lossOnFullDisk, lossOfFiles, lossInFailover, lossInRecovery, lossInPartition, lossOfReply, noLoss} {
 		if !strings.Contains(string(page), "\n| "+string(row)) {
-			t.Errorf("what-is-lost.md has no row that begins with %s", row)
+			t.Errorf("persistence.md has no row that begins with %s", row)
 		}
 	}
 }

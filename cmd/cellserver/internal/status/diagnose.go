@@ -89,7 +89,7 @@ func (g group) whySilent(n *node) *problem {
 func (g group) checkLag(n *node) *problem {
 	if lag, _ := g.lag(n); lag > 0 {
 		return &problem{Kind: "lag", Text: "is over a second behind its master, and a failover would lose those changes.",
-			Remedy: "If that lasts, check its CPU, its disk and the network.", Page: "docs/operate/what-is-lost.md"}
+			Remedy: "If that lasts, check its CPU, its disk and the network.", Page: "docs/operate/persistence.md#what-can-be-lost"}
 	}
 	return nil
 }
