@@ -1,5 +1,12 @@
 # One address for a Redis and a cellserver cluster: keys that begin with rl: go to cellserver, and all
-# others to Redis. See docs/how-to/migrating.md.
+# others to Redis. It needs Envoy 1.40.
+#
+# 1. In a copy of this file, replace the prefix rl: and the addresses of Redis and cellserver with your own.
+# 2. Start Envoy with cellserver's password: CELLSERVER_PASSWORD=... envoy -c envoy-redis.yaml
+# 3. Point your client at Envoy, which listens on 127.0.0.1:6390.
+#
+# Use only database 0, because Envoy does not route SELECT to cellserver. Envoy also supports only some of Redis's
+# commands, and it returns an error for a call that is interrupted when a cellserver master hands over to a replica.
 static_resources:
   listeners:
     - address: {socket_address: {address: 127.0.0.1, port_value: 6390}}

@@ -32,4 +32,18 @@
 // The command line is the same language: --name begins a line, and what follows to the next -- are its words. Name and words may be
 // one argument: "--save 60 1". A first word without - names a file, which is read first; - as the first or last word stands for
 // standard input, which is read between the two.
+//
+// # Maximum sizes
+//
+// The server refuses a file that exceeds one of these sizes. It then does not start, or if it is running, it keeps what it had
+// loaded before.
+//
+//	the configuration, with all that it includes  16 MiB, which is room for 100,000 users
+//	included files                                10,000, nested up to 16 deep; a file counts each time that it is included
+//	the ACL file                                  16 MiB; ACL SAVE fails rather than write more
+//	a line of a configuration or ACL file         1 MiB
+//	a file in password-dir                        4 KiB
+//	a file of TLS certificates or keys            8 MiB
+//	the AOF's manifest                            4 MiB
+//	a cluster's nodes.conf                        64 MiB
 package config

@@ -10,6 +10,9 @@
 // needs no shard. Announce preloads the identity's assignments. Preload chooses the limits by them, and
 // preloads their counters. The decision chooses again only if the assignments have changed meanwhile.
 //
+// CL.USAGE and CL.RESET without a policy visit the whole file, and delay other calls by 2 to 20 ms for every
+// 1,000 limits in it.
+//
 // # Changes of a rule
 //
 // A limit's usage moves to the counter of its new rule (carry.go). CL.ASSIGN and CL.UNASSIGN move it at once.
@@ -41,7 +44,24 @@
 // limit, so it is settled like any other limit. A shadow bucket, sliding counter or log took nothing if
 // it would have refused the reservation, and in that case the settlement charges it the whole cost.
 //
+// The AOF and the replicas keep or lose a ticket together with the counters that it has charged. A
+// snapshot can contain the ticket without the charge, or the charge without the ticket.
+//
+// # Refunds of a settlement
+//
+// The refund goes to the count that has the estimate, even if the limit's rule has changed since.
+//
+// A bucket refunds only the tokens that it has not regained yet. Suppose that a reservation takes 50
+// tokens from a full bucket that regains one token a second. A settlement 30 seconds later refunds at
+// most 20. If there were other refunds in those 30 seconds, it can refund more by their sum, up to the
+// estimate.
+//
+// After a CL.RESET, a policy refunds nothing, because the reset has already removed the estimate. After a
+// DEL of a key that is limited with a rule, the refund is subtracted from what the key has counted since.
+//
 // # Charges with an age
+//
+// A fixed window books the whole quantity if the call was made in the current window, and nothing otherwise.
 //
 // A sliding counter or a log books the tokens of AGO at the time of the call, and they age from then
 // on.

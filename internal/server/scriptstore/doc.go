@@ -6,4 +6,8 @@
 // EVAL is only cached.
 //
 // A script that comes from a file or a master is compiled at its first use.
+//
+// A master stores the most recently used scripts, up to 16 MB or half the size of the script cache, whichever
+// is less. Redis 4.0 to 6.2 passes its scripts on to a replica, including the text of every EVAL, so they can
+// exceed that, and the server then logs a warning. Redis 7.0 and later, and Valkey, pass on none.
 package scriptstore

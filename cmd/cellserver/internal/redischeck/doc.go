@@ -31,4 +31,11 @@
 // Redis 8 counts its keys by type and size, so there a sample can miss only an overlong name. Older
 // versions and Valkey count only the keys that never expire. For eviction, Redis counts each string in
 // the sample as recently used.
+//
+// # Permissions
+//
+// On Redis 7.0 or later, the check can run as a user with only these rules. That user can read Redis's
+// passwords with CONFIG GET, so it should be deleted afterwards.
+//
+//	%R~* +info +ping +select +scan +type +strlen +config|get +acl|list +cluster|nodes
 package redischeck
