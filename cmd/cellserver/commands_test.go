@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -15,7 +16,10 @@ import (
 func TestGeneratedDocs(t *testing.T) {
 	const page = "../../docs/reference/command-line.md"
 	gendoc.WantCurrent(t, page, "options", help.MarkdownOptions(remote.ReportOptions))
-	gendoc.WantCurrent(t, page, "commands", commands.Markdown())
+
+	// For a command's own options, the page points to --help.
+	optionList := regexp.MustCompile("(?m)(^- `--.*\n)+\n")
+	gendoc.WantCurrent(t, page, "commands", optionList.ReplaceAllString(commands.Markdown(), ""))
 }
 
 func TestHelpFitsATerminal(t *testing.T) {

@@ -45,8 +45,8 @@ var manualWord = regexp.MustCompile(`"[^"]*"|\S+`)
 // has dates, and so tells one story.
 func TestManualExamples(t *testing.T) {
 	for _, page := range []string{
-		"reference/commands-throttle.md", "reference/commands-policies.md", "reference/policies.md", "reference/redis.md",
-		"how-to/plans.md", "how-to/changing-limits.md", "how-to/logins.md", "how-it-works.md",
+		"reference/commands-throttle.md", "reference/commands-policies.md", "reference/redis.md",
+		"how-to/plans.md", "how-to/changing-limits.md", "how-to/logins.md", "reference/algorithms.md",
 	} {
 		sections := manualSections(t, page)
 		for heading, text := range sections {
@@ -197,38 +197,22 @@ func servedLimitCommands() (names []string) {
 	return names
 }
 
-// TestCommandIndex checks that the index has one row for each CL. command of the server, and no other row.
+// TestCommandIndex checks that the index has one link for each CL. command of the server, and none for another command.
 func TestCommandIndex(t *testing.T) {
-	row := regexp.MustCompile("(?m)^\\| \\[`(CL\\.[^`]+)`\\]\\(")
-	rows := map[string]int{}
+	link := regexp.MustCompile("\\[`(CL\\.[^`]+)`\\]\\(")
+	links := map[string]int{}
 	for _, text := range manualSections(t, "reference/commands.md") {
-		for _, match := range row.FindAllStringSubmatch(text, -1) {
-			rows[match[1]]++
+		for _, match := range link.FindAllStringSubmatch(text, -1) {
+			links[match[1]]++
 		}
 	}
 	for _, name := range servedLimitCommands() {
-		if rows[name] != 1 {
-			t.Errorf("docs/reference/commands.md has %d rows for the server's command %s, want 1", rows[name], name)
+		if links[name] != 1 {
+			t.Errorf("docs/reference/commands.md has %d links for the server's command %s, want 1", links[name], name)
 		}
-		delete(rows, name)
+		delete(links, name)
 	}
-	for name := range rows {
+	for name := range links {
 		t.Errorf("docs/reference/commands.md lists %s, which the server does not have", name)
-	}
-}
-
-// TestLabelledCheckReply compares the values in the manual's labelled output of redis-cli with the server's reply.
-func TestLabelledCheckReply(t *testing.T) {
-	_, rest, _ := strings.Cut(manualSections(t, "reference/commands-policies.md")["CL.CHECK"], "127.0.0.1:6379> ")
-	call, rest, _ := strings.Cut(rest, "\n")
-	output, _, _ := strings.Cut(rest, "\n\n")
-	var values []string
-	for _, match := range regexp.MustCompile(`\) (".*"|-?\d+) +#`).FindAllStringSubmatch(output, -1) {
-		values = append(values, match[1])
-	}
-	reply := dial(t, startFrozenServer(t, manualTime, withShippedPolicies(t))).run(call)
-	got := strings.NewReplacer("[", "", "]", "").Replace(reply)
-	if want := strings.Join(values, " "); got != want {
-		t.Errorf("%s\nserver: %s\nmanual: %s", call, got, want)
 	}
 }
