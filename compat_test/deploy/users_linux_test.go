@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"path/filepath"
 	"regexp"
@@ -20,24 +21,32 @@ import (
 	"github.com/cellserver/cellserver/limiter"
 )
 
-// documentedUsers returns the lines of the configuration that the page on security gives.
-func documentedUsers(t *testing.T) []string {
-	return indentedCommands(harness.DocSection(t, securityPage, "Permissions"))
+// documentedUsers follows the page on security: it returns the lines of users.acl, each with a password after "on".
+func documentedUsers(t *testing.T) (lines []string) {
+	for name, rules := range harness.ShippedUsers(t) {
+		lines = append(lines, fmt.Sprintf("user %s on >%s %s", name, userPassword(name), rules))
+	}
+	return lines
 }
 
 func TestManualHasTheShippedUsers(t *testing.T) {
 	t.Parallel()
 	users := harness.ShippedUsers(t)
-	var want []string
-	for _, name := range []string{"app", "support", "sync", "cellgate"} {
-		want = append(want, fmt.Sprintf("user %s on >%s_PASSWORD %s", name, strings.ToUpper(name), users[name]))
+	section := harness.DocSection(t, securityPage, "Permissions")
+	var listed []string
+	for _, row := range regexp.MustCompile("(?m)^\\| `(\\w+)` \\|").FindAllStringSubmatch(section, -1) {
+		listed = append(listed, row[1])
 	}
-	if got := documentedUsers(t); len(users) != len(want) || !slices.Equal(got, want) {
-		t.Errorf("security.md has\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	slices.Sort(listed)
+	if shipped := slices.Sorted(maps.Keys(users)); !slices.Equal(listed, shipped) {
+		t.Errorf("security.md lists the users %v, want %v", listed, shipped)
+	}
+	if example := indentedCommands(section); len(example) != 1 || !slices.Contains(documentedUsers(t), example[0]) {
+		t.Errorf("security.md has %q, want one line of users.acl with a password", example)
 	}
 
 	// The tests of each library and of cellgate show that the narrower rights suffice.
-	section := strings.ReplaceAll(harness.DocSection(t, securityPage, "Narrower users"), `\|`, "|") // as a table's cell has it
+	section = strings.ReplaceAll(harness.DocSection(t, securityPage, "Narrower users"), `\|`, "|") // as a table's cell has it
 	for user, text := range map[string]string{
 		"app":      section + harness.ReadText(t, "../../docs/reference/go.md"),
 		"cellgate": submatch(t, `\| cellgate's rules(.*)`, section) + submatch(t, `\| The Go library(.*)`, section),

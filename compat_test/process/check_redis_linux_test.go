@@ -44,14 +44,10 @@ func (r *checkedRedis) do(words ...any) {
 
 func (r *checkedRedis) info() string { return r.client.Info(r.t.Context(), "all").Val() }
 
-// AddUser creates the manual's user, and returns its URL.
+// AddUser creates a user with the permissions that the doc.go of package redischeck lists, and returns its URL.
 func (r *checkedRedis) addUser() string {
-	realredis.Tool(r.t, "redis-cli")
-	script := strings.NewReplacer("REDIS", r.host+" -p "+r.port, "PASSWORD", checkPassword).
-		Replace(harness.CodeBlocks(r.t, "how-to/migrating.md", "A user for the check", 1)[0])
-	if out, err := testenv.Command("sh", "-c", script).CombinedOutput(); string(out) != "OK\n" {
-		r.t.Fatalf("%s: %v", out, err)
-	}
+	r.do("ACL", "SETUSER", "check", "on", ">"+checkPassword,
+		"%R~*", "+info", "+ping", "+select", "+scan", "+type", "+strlen", "+config|get", "+acl|list", "+cluster|nodes")
 	return "redis://check:" + checkPassword + "@" + r.Address
 }
 

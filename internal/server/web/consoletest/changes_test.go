@@ -16,14 +16,14 @@ import (
 	"github.com/cellserver/cellserver/internal/slot"
 )
 
-// addSupportUser gives a server the user support as the manual has it, with the password "secret" and any
+// addSupportUser gives a server the user support as it is shipped, with the password "secret" and any
 // further rules.
 func addSupportUser(t *testing.T, s *testServer, rules ...string) {
 	t.Helper()
-	manual, err := os.ReadFile(root + "docs/operate/security.md")
-	line := regexp.MustCompile(`user support on >\w+ (.*)`).FindSubmatch(manual)
+	users, err := os.ReadFile(root + "deploy/chart/users.acl")
+	line := regexp.MustCompile(`user support on (.*)`).FindSubmatch(users)
 	if line == nil {
-		t.Fatal("the manual has no user support: ", err)
+		t.Fatal("users.acl has no user support: ", err)
 	}
 	dial(t, s).expect(fmt.Sprintf("ACL SETUSER support on >secret %s %s", line[1], strings.Join(rules, " ")), "OK")
 }
