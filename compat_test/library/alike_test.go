@@ -184,7 +184,7 @@ func (h *history) run() {
 	}
 }
 
-// These are the verdicts in the table "Where the libraries differ" of docs/reference/libraries.md.
+// These are the verdicts in the table "Where the libraries differ" of clients/README.md.
 func TestLibrariesDifferAsPromised(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
