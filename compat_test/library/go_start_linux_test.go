@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -46,11 +47,43 @@ func TestGoStartPage(t *testing.T) {
 	}
 }
 
-// TestGoStartPageTest runs the test of docs/start/go.md, as it stands and with a mistyped plan.
-func TestGoStartPageTest(t *testing.T) {
+// TestGoStartPageCountsByUser runs the start page's Key function, with and without a trusted proxy.
+func TestGoStartPageCountsByUser(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	dir, source := t.TempDir(), harness.CodeBlocks(t, "start/go.md", "Test your policies", 1)[0]
+	key := harness.CodeBlocks(t, "start/go.md", "Count by user or API key", 1)[0]
+	program := strings.NewReplacer("}},\n", "}},\n"+key, `"net/http"`, `"net/http"; "net/netip"`).
+		Replace(harness.CodeBlocks(t, "start/go.md", "Limit requests", 1)[0])
+	for proxies, client := range map[string]string{"10.0.5.0/24": "127.0.0.1", "127.0.0.1/32": "203.0.113.7"} {
+		t.Run(client, func(t *testing.T) {
+			server, address := harness.Start(t, "--save", ""), testenv.Address(testenv.FreePort(t))
+			startGoProgram(t, strings.NewReplacer(
+				`127.0.0.1:6379"`, server.Address+`", Timeout: time.Minute`, "127.0.0.1:8080", address, "10.0.5.0/24", proxies,
+				"Period: time.Minute", "Period: 100 * time.Hour", // so that the keys outlast the test
+			).Replace(program))
+			for _, apiKey := range []string{"demo-key", "made-up", ""} {
+				harness.WaitFor(t, "a response", func() bool {
+					request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+address, nil)
+					request.Header.Set("X-API-Key", apiKey)
+					request.Header.Set("X-Forwarded-For", "203.0.113.7")
+					response, err := http.DefaultClient.Do(request)
+					return err == nil && response.Body.Close() == nil
+				})
+			}
+			got := harness.GoRedis(t, server, nil).Keys(t.Context(), "*").Val()
+			slices.Sort(got)
+			if want := []string{"rl:{" + client + "}:api:100/100h", "rl:{user:42}:api:100/100h"}; !slices.Equal(got, want) {
+				t.Errorf("after a valid, a made-up and an empty API key, the server has %q, want %q", got, want)
+			}
+		})
+	}
+}
+
+// TestGoReferenceTest runs the test of docs/reference/go.md, as it stands and with a mistyped plan.
+func TestGoReferenceTest(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	dir, source := t.TempDir(), harness.CodeBlocks(t, "reference/go.md", "Testing", 1)[0]
 	policies, err := os.ReadFile("../../deploy/policies.conf")
 	if err != nil {
 		t.Fatal(err)

@@ -11,8 +11,8 @@ import (
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
-// limiterProgram runs the library page's first block and then the README's. The page's second
-// block is only set up.
+// limiterProgram runs the library page's first block, and then serves a limit. The middleware with a
+// key for each caller and route is only set up.
 const limiterProgram = `package main
 
 import (
@@ -37,7 +37,11 @@ func check(err error) {
 
 func page() {
 %s
-%s
+	proxies := httplimit.ClientAddress{TrustedProxies: []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")}}
+	limit, err := httplimit.New(l, httplimit.Config{
+		Limits: []limiter.Limit{{Name: "api", Count: 100, Period: time.Minute}},
+		Key:    httplimit.Join(httplimit.Header("X-API-Key", proxies.Key), httplimit.Route(mux)),
+	})
 	check(err)
 	limit(mux)
 }
@@ -58,8 +62,7 @@ func TestLimiterCodeInTheManual(t *testing.T) {
 	t.Parallel()
 	server, address := harness.Start(t, "--save", ""), testenv.Address(testenv.FreePort(t))
 	responses := harness.CodeBlocks(t, "reference/libraries.md", "Responses", 1)
-	source := fmt.Sprintf(limiterProgram, harness.CodeBlocks(t, "reference/go.md", "The Go library", 1)[0],
-		harness.CodeBlocks(t, "reference/go.md", "Who the caller is", 1)[0])
+	source := fmt.Sprintf(limiterProgram, harness.CodeBlocks(t, "reference/go.md", "The Go library", 1)[0])
 	// A busy machine can miss the default timeout, and refill a minute's bucket as fast as it is used.
 	source = strings.NewReplacer(
 		`127.0.0.1:6379"`, server.Address+`", Timeout: time.Minute`, "127.0.0.1:8080", address, "Period: time.Minute", "Period: 100 * time.Hour",
@@ -103,7 +106,7 @@ func TestLimiterCodeInTheManual(t *testing.T) {
 	}
 }
 
-// budgetProgram runs the library page's blocks on several callers and on costs.
+// budgetProgram decides for several callers, runs the library page's reservation, and repeats a charge.
 const budgetProgram = `package main
 
 import (
@@ -118,12 +121,15 @@ func main() {
 	ctx := context.Background()
 	l, _ := limiter.New(limiter.Config{URL: %q, Timeout: time.Minute, ConnectTimeout: time.Minute})
 	defer l.Close()
-	func() {
-%s}()
+	l.Decide(ctx, "{acme}alice",
+		limiter.Policy{Name: "api"},
+		limiter.Limit{Name: "uploads", Count: 10, Period: time.Hour},
+		limiter.Policy{Name: "tokens", Key: "acme", Cost: 600},
+	)
 	func() {
 %s}()
 	for range 2 {
-%s
+		d := l.ChargeOnce(ctx, "acme", limiter.Policy{Name: "tokens"}, 500, "event-81")
 		fmt.Println(d.Err)
 	}
 }
@@ -133,10 +139,8 @@ func TestLimiterBudgetsInTheManual(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	n := harness.StartSingleStore(t, harness.ShippedPolicyArguments(t)...)[0]
-	reserve := harness.CodeBlocks(t, "reference/go.md", "Costs that are known afterwards", 1)[0]
-	chargeOnce := harness.CodeBlocks(t, "reference/go.md", "Without a reservation", 1)[0]
-	decide := harness.CodeBlocks(t, "reference/go.md", "A user and an organisation", 1)[0]
-	if err := startGoProgram(t, fmt.Sprintf(budgetProgram, n.URL(), decide, reserve, chargeOnce)).Wait(); err != nil {
+	reserve := harness.CodeBlocks(t, "reference/go.md", "Reservations", 1)[0]
+	if err := startGoProgram(t, fmt.Sprintf(budgetProgram, n.URL(), reserve)).Wait(); err != nil {
 		t.Fatal(err)
 	}
 	if tokens, places := n.Used(t, "acme tokens"), n.Used(t, "{acme}alice streams"); tokens != 600+750+500 || places != 0 {

@@ -19,7 +19,7 @@ test("it limits a request that has only Node's own methods, as in NestJS on Fast
   symlinkSync(join(root, 'clients/node/node_modules'), join(repository, 'clients/node/node_modules')) // saves installing the compiler
   await run('sh', ['-c', 'git init -q && git add . && git -c user.name=test -c user.email=test@example.com commit -qm test'], { cwd: repository })
   writeFileSync(join(cwd, 'package.json'), '{}')
-  const [command] = readFileSync(join(root, 'docs/start/node.md'), 'utf8').match(/npm install .*git\+.*/)
+  const [command] = readFileSync(join(root, 'clients/node/README.md'), 'utf8').match(/npm install .*git\+.*/)
   const env = { ...process.env, npm_config_allow_git: 'none' } // the default since npm 12
   await run('sh', ['-c', `${command.replace('/path/to/clone', repository)} --prefer-offline --no-audit`], { cwd, env })
 

@@ -21,13 +21,51 @@ function examples(path, count) {
 }
 
 const PAGE = 'docs/reference/node.md'
-const [first, limiter, policyTest] = examples('docs/start/node.md', 3)
+const [first, byUser] = examples('docs/start/node.md', 2)
 const [readme] = examples('clients/node/README.md', 1)
-const reference = examples(PAGE, 13)
-const [shutdown, express, fastify, hono, login, ownRefusal, chat, report, routeHandler, worker] = reference.slice(3)
+const reference = examples(PAGE, 11)
+const [policyTest, shutdown, express, fastify, hono, routeHandler, worker, login, chat] = reference.slice(2)
 const [fastifyBody, honoBody] = [...read(PAGE).matchAll(/,\sreturn\s`(.*?)`/g)].map(match => match[1])
+
+// The manual describes these uses without an example.
+const limiter = `
+  import { Limiter } from 'cellserver'
+
+  export const limiter = new Limiter('redis://127.0.0.1:6379')
+`
+const withoutServer = `
+  import { Limiter } from 'cellserver'
+
+  const limiter = new Limiter()
+  const login = { policy: 'login', fallback: '1/15m log', fail: 'closed' } as const
+  await limiter.check('alice', login)
+  console.log((await limiter.check('alice', login)).allowed) // false
+`
+const ownRefusal = `
+  app.get('/search', rateLimit(limiter, { name: 'search', rule: '2/1h' }, {
+    onRefusal: (req, res, decision) => res.json({ error: decision.overLimit ? 'slow down' : 'try later' }),
+  }), (req, res) => res.send('found'))
+`
+const report = `
+  import { responseHeaders } from 'cellserver'
+
+  app.post('/report', async (req, res) => {
+    const limits = ['streams', { policy: 'tokens', key: organisationOf(req), cost: 2000 }]
+    const { decision, add, settle } = await limiter.reserve(userOf(req), limits)
+    try {
+      res.set(responseHeaders(decision))
+      if (!decision.allowed) return res.sendStatus(decision.overLimit ? 429 : 503)
+      const { text, tokens } = await writeReport()
+      add({ tokens })
+      res.send(text)
+    } finally {
+      await settle()
+    }
+  })
+`
+
 // These run to their end, and a comment after a console.log says what it prints.
-const scripts = reference.slice(0, 3)
+const scripts = [...reference.slice(0, 2), withoutServer]
 
 /** Puts routes before the last line of an example, which listens. */
 const withRoutes = (example, routes) => example.replace(/.*\n$/, listen => `${routes}\n${listen}`)
@@ -64,6 +102,8 @@ function streaming(example, framework, raw, route) {
 const programs = {
   first, readme, express, fastify, hono, worker,
   bundled: first,
+  'by-user': first.replace(/app\.use.*\n/, byUser),
+  'behind-proxy': first.replace(/app\.use.*\n/, byUser.replace('10.0.5.0/24', '127.0.0.1')),
   limiter,
   'policy-test': policyTest,
   next: `${routeHandler}
@@ -148,7 +188,7 @@ test('the packed package', { concurrency: 3 }, async t => {
   ])
 
   await Promise.all([
-    ...scripts.map((text, i) => t.test(`runs script ${i + 1} of the manual`, async t => {
+    ...scripts.map((text, i) => t.test(`runs script ${i + 1}`, async t => {
       const { stdout } = await run(process.execPath, [(await prepare(t, `script-${i}`)).file], { cwd })
       const printed = [...text.matchAll(/console\.log.* \/\/ (.*\n)/g)].map(match => match[1]).join('')
       if (printed) assert.equal(stdout, printed)
@@ -192,6 +232,16 @@ test('the packed package', { concurrency: 3 }, async t => {
       assert.deepEqual([text, headers.ratelimit], ['hello', '"api";r=19;t=1'])
       await useUp(store)
       assert.equal((await request(port)).status, 429)
+    })),
+
+    ...[['by-user', '127.0.0.1'], ['behind-proxy', '203.0.113.7']].map(([name, address]) => t.test(`runs the example "${name}"`, async t => {
+      const { store, port } = await serve(t, name)
+      await store.cli('CL.DEBIT', 'rl:{user:42}:api:100/1m', 19, 100, 60, 1000)
+      const status = async headers => (await request(port, '/', { headers: { 'x-forwarded-for': '203.0.113.7', ...headers } })).status
+      const statuses = () => Promise.all([{ 'x-api-key': 'demo-key' }, { 'x-api-key': 'made-up' }, {}].map(status))
+      assert.deepEqual(await statuses(), [429, 200, 200])
+      await store.cli('CL.DEBIT', `rl:{${address}}:api:100/1m`, 19, 100, 60, 1000)
+      assert.deepEqual(await statuses(), [429, 429, 429])
     })),
 
     t.test('runs the first example with a policy', async t => {
@@ -290,7 +340,7 @@ test('the packed package', { concurrency: 3 }, async t => {
     }),
 
     t.test('runs as an ESM bundle by esbuild', async t => {
-      const [command] = /esbuild app\.mjs.*\n.*/.exec(read(PAGE))
+      const [command] = /esbuild app\.mjs.*\n.*/.exec(read('clients/node/README.md'))
       const env = { ...process.env, PATH: `${join(source, 'node_modules/.bin')}:${process.env.PATH}` }
       const { store, port, file } = await prepare(t, 'bundled')
       // The first bundle is run where it can find no package.

@@ -31,8 +31,30 @@ EXAMPLES = {
     for block in BLOCKS
     if (match := re.match(r"# (\w+\.py):? ?(.*)", block))
 }
+# The start page's second block has no file of its own: it replaces a line of app.py.
+[BY_USER] = [block for block in BLOCKS if "demo-key" in block and "ClientAddress" in block]
+EXAMPLES["by_user.py"] = (
+    "uvicorn by_user:app",
+    re.sub(r"app\.add_middleware.*\n", BY_USER, EXAMPLES["app.py"][1]),
+)
 SCRIPTS = [name for name, (command, _) in EXAMPLES.items() if command.startswith("python ")]
 ORIGIN = {"Origin": "https://app.example"}
+# The manual describes this use without an example.
+UNITTEST = """
+import unittest
+
+from app import limiter
+from cellserver.testing import ServerContext
+
+class Login(unittest.TestCase):
+    def setUp(self) -> None:
+        self.server = self.enterContext(ServerContext("policies.conf", limiter))
+
+    def test_the_limit_ends(self) -> None:
+        self.assertTrue(limiter.check("alice", "login", cost=5))
+        self.server.advance(15 * 60)
+        self.assertTrue(limiter.check("alice", "login"))
+"""
 
 
 @pytest.fixture(scope="module")
@@ -74,7 +96,7 @@ def test_the_git_url_installs_the_package(tmp_path):
     shutil.copytree(ROOT / "clients/python", clone / "clients/python")
     commit = "git -c user.name=test -c user.email=test@example.com commit -qm test"
     subprocess.run(f"git init -q && git add . && {commit}", shell=True, cwd=clone, check=True)
-    [url] = re.findall(r'pip install "(git\+.*)"', (ROOT / "docs/start/python.md").read_text())
+    [url] = re.findall(r'pip install "(git\+.*)"', (ROOT / "clients/python/README.md").read_text())
     install = ["-m", "pip", "install", "--no-index", "--no-build-isolation", "--target", "site"]
     python(tmp_path, *install, url.replace("/path/to/clone", str(clone)))
     assert (tmp_path / "site/cellserver/asgi.py").exists()
@@ -90,7 +112,7 @@ def until_refused(app, *request):
 
 def test_every_example_has_a_test():
     assert len(EXAMPLES) == len(BLOCKS)
-    others = "readme app routes shop views throttles story stream test_app tests".split()
+    others = "readme app routes shop views throttles story stream test_app by_user".split()
     assert set(EXAMPLES) == {*SCRIPTS, *(f"{name}.py" for name in others)}
 
 
@@ -112,6 +134,21 @@ def test_the_wheel(installed, example, tmp_path):
 @pytest.mark.parametrize("name", ["readme.py", "app.py"])
 def test_asgi(example, name):
     assert until_refused(example(name)) >= 20  # the bucket refills meanwhile
+
+
+@pytest.mark.parametrize(
+    ("proxies", "address"), [("10.0.5.0/24", "127.0.0.1"), ("127.0.0.1", "203.0.113.7")]
+)
+def test_counting_by_user(example, store, tmp_path, monkeypatch, proxies, address):
+    path = tmp_path / "by_user.py"
+    path.write_text(path.read_text().replace("10.0.5.0/24", proxies))
+    # uvicorn would otherwise trust a proxy on this machine by itself.
+    monkeypatch.setenv("FORWARDED_ALLOW_IPS", "")
+    app, forwarded = example("by_user.py"), {"X-Forwarded-For": "203.0.113.7"}
+    keys = [{"X-API-Key": "demo-key"}, {"X-API-Key": "made-up"}, {}]
+    for spent, want in ("user:42", [429, 200, 200]), (address, [429, 429, 429]):
+        store.call("CL.DEBIT", f"rl:{{{spent}}}:api:100/1m", 19, 100, 60, 1000)
+        assert [app.request(headers=forwarded | key).status for key in keys] == want
 
 
 @pytest.mark.parametrize("name", ["routes.py", "shop.py"])
@@ -160,6 +197,7 @@ def test_an_applications_own_test(example, program, store, tmp_path, monkeypatch
     monkeypatch.setenv("PATH", str(program.parent), prepend=os.pathsep)
     (tmp_path / "policies.conf").write_text((ROOT / "deploy/policies.conf").read_text())
     assert "1 passed" in python(tmp_path, "-m", *EXAMPLES["test_app.py"][0].split())
+    (tmp_path / "tests.py").write_text(UNITTEST)
     python(tmp_path, "-m", "unittest", "tests.Login.test_the_limit_ends")
     assert store.call("DBSIZE") == 0
 
