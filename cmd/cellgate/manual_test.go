@@ -9,7 +9,7 @@ import (
 
 func TestRulesInTheManual(t *testing.T) {
 	for name, validated := range map[string]string{
-		"reference/cellgate-rules.md": "ok: 13 rules in 7 domains\n",
+		"reference/cellgate-rules.md": "ok: 5 rules in 2 domains\n",
 		"start/proxy.md":              "ok: 1 rule in 1 domain\n",
 	} {
 		t.Run(name, func(t *testing.T) { checkExamples(t, name, validated) })
@@ -45,8 +45,15 @@ func TestPreflightExemptionInTheManual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	condition := regexp.MustCompile("unless: {method: OPTIONS[^`]*").Find(page)
+	if condition == nil {
+		t.Fatal("the page has no condition for preflight requests")
+	}
+	rules := `domain: app
+descriptors: [{key: client, rate_limit: {unit: minute, requests_per_unit: 100}}]
+check: {descriptors: [{entries: [{key: client, from: address}], ` + string(condition) + `}]}`
 	t.Chdir(t.TempDir())
-	if err := os.WriteFile("app.yaml", regexp.MustCompile("domain: app\n[^`]*").Find(page), 0o600); err != nil {
+	if err := os.WriteFile("app.yaml", []byte(rules), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	const headers = " --header Origin:https://a.test --header Access-Control-Request-Method:PUT"

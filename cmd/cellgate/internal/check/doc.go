@@ -5,7 +5,16 @@
 // from that. The answer is one that the proxy can pass on to the client: 200, 429 or 503, with the
 // headers of package httplimit.
 //
-// /charge takes the same headers once the response is complete, and charges its cost.
+// If --proxy-headers omits a part, the method, the host and the address are those of the call to /check,
+// and the path is "/". The header for the address can be RFC 7239's Forwarded.
+//
+// /charge takes the same headers once the response is complete, and charges its cost. It answers 204
+// even if it finds nothing to charge. If a cost with "ago" would go to a rule without a policy, it
+// answers 400 and charges nothing.
+//
+// A descriptor whose header is missing, or that applies in only some readings of the request, cannot
+// lift another limit through replaces or quota_mode. One whose header is missing names no plan for
+// plan_from either. Otherwise a caller could escape a limit by the way in which it writes a request.
 //
 // # The readings of each part
 //

@@ -6,9 +6,32 @@
 // spent. And a value may hold any bytes: Envoy passes on headers that are not UTF-8, and by default
 // lets a request pass if the service rejects it, so a client could avoid its limits with one byte.
 //
+// A request can contain up to 1,000 descriptors, each with up to 64 entries. Over gRPC, the message can
+// be up to 4 MiB, and the headers up to 128 KiB. Over HTTP, the JSON body and the headers can be up to
+// 1 MiB each.
+//
+// A descriptor's own limit is a fixed window, and the matching rule's on_failure and overdraw still apply.
+//
+// In a status, current_limit is the limit with the longest wait if the request is refused, and otherwise
+// the limit with the smallest share left. For a fixed window, duration_until_reset is the time until the
+// window ends. For the other algorithms, it is the time until the limit has fully refilled or, if the
+// request was refused, until the request would pass.
+//
 // # Small differences from envoyproxy/ratelimit
 //
-// Its commit f2fb157 answers Unknown, or 400 over HTTP, both to a faulty request and before any
+// docs/reference/cellgate-api.md has the main differences. In addition, cellgate:
+//
+//   - exits if the rules are invalid at startup, instead of reporting itself as healthy;
+//   - stores only a hash for the keys authorization, cookie and x-api-key;
+//   - switches to other counters when shadow mode is turned on or off;
+//   - charges an exceeded rule in shadow or quota mode only if it is a fixed window in shadow mode and has
+//     no lease;
+//   - warns of a misplaced or repeated YAML key, and rejects a file with a second YAML document;
+//   - does not match the entry user=id to a rule for the key user_id;
+//   - applies is_negative_hits and unit_multiplier;
+//   - refuses a descriptor with hits_addend: 0 if its limit is 0.
+//
+// envoyproxy/ratelimit f2fb157 answers Unknown, or 400 over HTTP, both to a faulty request and before any
 // rules are loaded. cellgate answers InvalidArgument or 400 to the first, and Unavailable or 503 to
 // the second.
 //

@@ -12,6 +12,7 @@
 // never holds the tokens of those listed later. Once a request is refused, the later steps only read
 // their limits, and leave out policies, since asking can start a ban. What steps 2 and 3 have taken is
 // then given back. The usual request has only step 2, which is one command for each hash slot.
+// So in a cluster, the descriptor of the narrowest caller should come first.
 //
 // One call to the store holds at most 64 limits, and a policy counts as 16.
 package gate

@@ -7,5 +7,6 @@
 //
 // Changes are found by polling, which works the same on every system and file system. A change is
 // one of a file's identity, resolved path, size, mode or modification time. So only a file that is
-// overwritten in place, keeping both its size and its time, needs a forced reload.
+// overwritten in place, keeping both its size and its time, needs a forced reload. Kubernetes never updates a
+// file that is mounted with subPath, so rules must not be mounted that way.
 package watch
