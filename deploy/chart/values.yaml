@@ -34,6 +34,8 @@ tls:
   # A Secret or a ConfigMap that has caPublicKey instead, so that a renewal cannot change the authorities.
   caSecret: ""
   caConfigMap: ""
+  # With true, the pods' certificate must also allow client authentication, and commands that you run inside a pod
+  # need --cert /etc/tls/tls.crt --key /etc/tls/tls.key.
   requireClientCertificate: false
   # Cluster clients are sent to the pods' names instead of their addresses, which no certificate has.
   # The certificate must then be for *.NAME-pods.NAMESPACE.svc too, or for each such name.
@@ -51,7 +53,8 @@ service:
   port: 6379
   annotations: {}
 
-# The cluster has masters × (1 + replicas) pods, and at least three.
+# The cluster has masters × (1 + replicas) pods, and at least three. With several masters, a master and all its
+# replicas may end up in the same zone.
 masters: 1
 replicas: 2
 
@@ -62,9 +65,12 @@ single: false
 onePodPerMachine: true
 
 # How long a pod that is to stop may wait for another that is down: by default 600, or 60 with single.
+# The cluster autoscaler grants no more than 600 by default. Karpenter deletes a pod one whole grace period before the
+# deadline of its machine, so a higher value makes it delete the pod earlier.
 terminationGracePeriodSeconds: null
 
-# A drain evicts one server and one cellgate at a time.
+# A drain evicts one server and one cellgate at a time. The next drain waits until the evicted server is ready again,
+# so that server needs a machine that is in the zone of its volume and runs no other server.
 podDisruptionBudget:
   enabled: true
   unhealthyPodEvictionPolicy: "" # for the servers
@@ -145,6 +151,7 @@ cellgate:
 
 console:
   # A host name, which turns on an Ingress for https://HOST/proxy/
+  # The NetworkPolicy then lets every pod read the metrics.
   host: ""
   tlsSecret: ""
   ingressClass: ""

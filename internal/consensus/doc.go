@@ -11,6 +11,16 @@
 // A node works with the nodes of the last release, and refuses older ones: see releases.go. It reads the
 // files of every release.
 //
+// # Voters and leases
+//
+// A cluster of one or two nodes has one voter, one of three or four has three, and a larger one has
+// five. The leader grants each master a lease for one node timeout, which the master keeps renewing.
+// Without a majority there is no leader, so all leases expire and every call fails. A failover takes
+// about two seconds longer if the master was also the leader.
+//
+// The only voter of two nodes passes its vote to the other node when it shuts down cleanly. So if both
+// are stopped, starting only one may not be enough.
+//
 // # Failures
 //
 // If a master and the leader have different node timeouts, the longer one applies. A master whose lease
@@ -31,6 +41,10 @@
 // Each node keeps room for several hundred entries inside its Raft log, and a failover or a restart
 // takes about three. A node that cannot write that log at all learns of no more changes. After the next
 // election it loses its lease, and a replica takes over.
+//
+// A full disk does not prevent a failover, except on a copy-on-write file system such as ZFS or
+// Btrfs, which needs free space for every write. If a master's disk hangs, a replica takes over within
+// three node timeouts. If a master stalls in a script, the failover undoes the script's writes.
 //
 // Under appendfsync always or stop-writes-on-bgsave-error yes, a master with a failing disk refuses
 // even decisions. So under these settings, a replica with a failing disk declines to take over from a

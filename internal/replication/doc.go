@@ -23,6 +23,16 @@
 // When a replica becomes the master, a new history begins. The old id remains valid for everything before that moment, so the
 // other replicas of the old master can go on with the new one.
 //
+// # Under sync-replicas
+//
+// A call that is over its limit is refused at once, without waiting for the replicas. So a caller can be refused because of an
+// earlier call that the replicas do not have yet, and that a failover then loses.
+//
+// A restarted master compares the offset in its files with that of each replica, and refuses writes if a replica is ahead. That
+// check misses a replica that connects only after enough others have, that has itself restarted from its AOF, or whose last
+// master was a Redis. It also says nothing if the master has loaded another master's files. It can raise a false alarm too,
+// because pings raise the offset just as calls do.
+//
 // # Several shards, one stream
 //
 // Each shard collects its changes in a [Feed], which puts them into the stream whenever the shard's user is done. The changes to
