@@ -1,9 +1,6 @@
 package deploy_test
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -12,36 +9,19 @@ import (
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
-// TestRecipeCluster starts the nodes of the manual's recipe, with ports in place of machines. The cluster forms by
-// itself, and loses nothing when its master is killed, and then all its nodes.
+// TestRecipeCluster starts the nodes of the manual's recipe. The cluster forms by itself, and loses nothing when
+// its master is killed, and then all its nodes.
 func TestRecipeCluster(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	steps := append(harness.CodeBlocks(t, "operate/high-availability.md", "Three nodes at one address", 2)[:1],
-		harness.CodeBlocks(t, "operate/cluster.md", "Creating a cluster", 2)...)
-	passwords := t.TempDir()
-	harness.WriteText(t, filepath.Join(passwords, "default"), firstPassword)
-	recipe := strings.Fields(strings.NewReplacer("\\\n", "", `"$PASSWORDS"`, passwords, `"$DIR"`, os.TempDir()).Replace(steps[0]))
 	f := newFleet(t)
-	var pairs []string
-	var nodes []*managedNode
-	for i := 1; i <= 3; i++ {
-		n := &managedNode{fleet: f, port: testenv.FreePort(t), standalonePort: testenv.FreePort(t)}
-		pairs = append(pairs, fmt.Sprintf("10.0.0.%d:6379", i), testenv.Address(n.port))
-		nodes = append(nodes, n)
-	}
-	for _, n := range nodes {
-		for _, word := range recipe[1:] {
-			n.arguments = append(n.arguments, strings.NewReplacer(append(pairs, "6380", fmt.Sprint(n.standalonePort))...).Replace(word))
-		}
-		n.arguments = append(n.arguments, "--bind", "127.0.0.1", "--port", fmt.Sprint(n.port), "--dir", t.TempDir())
-		n.start()
-	}
+	nodes, _ := f.startThreeNodes(func(int) string { return "127.0.0.1" })
 	masters, _ := f.awaitRoles(1, 2)
 	f.awaitVoters(3)
-	f.wantOutput("myself,master", steps[1], "NODE="+nodes[0].Address)
+	f.wantOutput("myself,master", `on "$NODE" CLUSTER NODES`, "NODE="+nodes[0].Address)
+	call := harness.CodeBlocks(t, "operate/cluster.md", "Creating a cluster", 1)[0]
 	// The step's key is one of the fleet's, whose calls are counted.
-	f.wantOutput("0\n16\n15\n-1\n2\n", strings.Replace(steps[2], "user:1", "other:1", 1), "NODE="+nodes[1].Address)
+	f.wantOutput("0\n16\n15\n-1\n2\n", strings.Replace(call, "user:1", "other:1", 1), "NODE="+nodes[1].Address)
 	f.spend()
 	f.lose(masters[0])
 	f.spend()

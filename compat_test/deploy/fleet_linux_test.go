@@ -38,6 +38,7 @@ type managedNode struct {
 	*harness.Process
 	fleet     *fleet
 	dir       string
+	host      string // empty: 127.0.0.1
 	port      int
 	httpURL   string
 	arguments []string // the configuration file comes first
@@ -110,6 +111,9 @@ func (n *managedNode) start() {
 	t := n.fleet.t
 	t.Helper()
 	p := harness.LaunchCommand(t, testenv.Command(cmp.Or(n.program, harness.Binary(t, false)), n.arguments...), n.port)
+	if n.host != "" {
+		p.Address = fmt.Sprint(n.host, ":", n.port)
+	}
 	t.Cleanup(func() {
 		if p.Kill(); t.Failed() {
 			t.Logf("log of %s:\n%s%s", p.Address, p.Stdout, p.Stderr)

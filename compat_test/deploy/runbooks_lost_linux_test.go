@@ -26,7 +26,7 @@ func (f *fleet) replaceMasters(ids ...string) {
 	f.t.Helper()
 	for _, id := range ids {
 		empty := f.addNode(f.t.TempDir(), passwordLines)
-		f.run(strings.Join(runbook(f.t, "A lost master without a replica", 5)[:4], ""),
+		f.run(strings.Join(runbook(f.t, "A lost master without a replica", 4)[:3], ""),
 			"NODE="+f.nodes[0].Address, "NEW="+empty.Address, "OLD_ID="+id)
 	}
 }
@@ -89,8 +89,8 @@ func TestRunbookLostMaster(t *testing.T) {
 	if len(files) != 1 {
 		t.Fatalf("the lost master's files in the backup: %q", files)
 	}
-	steps, added := runbook(t, "A lost master without a replica", 5), f.nodes[len(f.nodes)-1]
-	f.wantOutput("restored ", steps[4], "NODE="+f.nodes[0].Address, "FILE="+files[0])
+	steps, added := runbook(t, "A lost master without a replica", 4), f.nodes[len(f.nodes)-1]
+	f.wantOutput("restored ", steps[3], "NODE="+f.nodes[0].Address, "FILE="+files[0])
 	f.addReplica(f.addNode(t.TempDir(), passwordLines), added)
 	f.awaitRoles(3, 1)
 	f.wantExact()
@@ -126,8 +126,9 @@ func (f *fleet) loseMajority(nodes ...*managedNode) (ids []string) {
 func TestRunbookLostMajority(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	steps := runbook(t, "Recovering a lost majority", 4)
-	listNodes, takeOver, listUnserved, awaitService, forget := steps[0], steps[1], statusStep(t, "--json"), steps[2], steps[3]
+	steps := runbook(t, "Recovering a lost majority", 3)
+	listNodes, takeOver, listUnserved, awaitService := steps[0], steps[1], statusStep(t, "--json"), steps[2]
+	forget := strings.Join(runbook(t, "A lost node", 2), "")
 	const unserved = "No replica has taken over"
 
 	t.Run("all masters are replaced", func(t *testing.T) {
