@@ -16,7 +16,7 @@
 //	exported   an exported name is documented by a comment that begins with it
 //	comments   no marks of unfinished work, no code that is commented out
 //	compat     each claim of compat_test/CLAIMS.md has an ID of its own and names a test or benchmark that exists
-//	links      a relative link in a Markdown file leads to a file, and to the heading that it names
+//	links      a link in a Markdown file, or a page in a message, leads to a file, and to the heading that it names
 //	files      files are text and small
 //
 // A large or binary file needs an entry in house.go, with its reason. An entry that is no longer needed is itself a finding.

@@ -1,6 +1,7 @@
 package tidy
 
 import (
+	"cmp"
 	"fmt"
 	"go/ast"
 	"iter"
@@ -19,7 +20,7 @@ var (
 	inlineCode  = regexp.MustCompile("`[^`]*`")
 	link        = regexp.MustCompile(`\]\(<?([^)>\s]+)|^\[[^\]]+\]:\s+(\S+)`)
 	notInAnchor = regexp.MustCompile(`[^\pL\pN _-]`)
-	pageName    = regexp.MustCompile(`(?:^|[^\w/])(docs/[\w/-]+\.md)`)
+	pageName    = regexp.MustCompile(`(?:"([^"\\]+)\\?" in |^|[^\w/])(docs/[\w/-]+\.md)(?:#([\w-]+))?`)
 	scheme      = regexp.MustCompile(`^[a-z][a-z0-9+.-]*:`)
 )
 
@@ -136,7 +137,8 @@ func checkLinks(t *tree, report report) {
 }
 
 // checkPageNames looks for the pages of the manual that a file names in plain text, as error messages,
-// alerts and comments do. Tests may make names up, and their data may be from an old release.
+// alerts and comments do. A heading is named by its anchor, or in quotes before the word "in". Tests may make names
+// up, and their data may be from an old release.
 func checkPageNames(t *tree, name string, report report) {
 	if strings.HasSuffix(name, "_test.go") || strings.Contains(name, "/testdata/") {
 		return
@@ -146,22 +148,28 @@ func checkPageNames(t *tree, name string, report report) {
 			continue
 		}
 		for _, match := range pageName.FindAllStringSubmatch(link.ReplaceAllString(line, ""), -1) {
-			if _, exists := t.contents[match[1]]; !exists {
-				report(fmt.Sprintf("%s:%d", name, i+1), "there is no page %s", match[1])
+			page, anchor := match[2], cmp.Or(match[3], anchorOf(match[1]))
+			place := fmt.Sprintf("%s:%d", name, i+1)
+			if content, exists := t.contents[page]; !exists {
+				report(place, "there is no page %s", page)
+			} else if anchor != "" && !hasHeading(string(content), anchor) {
+				report(place, "%s has no heading for #%s", page, anchor)
 			}
 		}
 	}
 }
 
-// hasHeading reports whether a page has a heading with that anchor, as GitHub derives it.
+// hasHeading reports whether a page has a heading with that anchor.
 func hasHeading(page, anchor string) bool {
 	for _, line := range prose(page) {
-		if title := strings.TrimLeft(line, "#"); title != line {
-			title = notInAnchor.ReplaceAllString(strings.ToLower(strings.TrimSpace(title)), "")
-			if strings.ReplaceAll(title, " ", "-") == anchor {
-				return true
-			}
+		if title := strings.TrimLeft(line, "#"); title != line && anchorOf(title) == anchor {
+			return true
 		}
 	}
 	return false
+}
+
+// anchorOf derives a heading's anchor as GitHub does.
+func anchorOf(title string) string {
+	return strings.ReplaceAll(notInAnchor.ReplaceAllString(strings.ToLower(strings.TrimSpace(title)), ""), " ", "-")
 }

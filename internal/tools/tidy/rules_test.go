@@ -170,6 +170,14 @@ var documentCases = []ruleCase{
 		want: []string{"compat compat_test/CLAIMS.md:4"}},
 	{name: "dead page in a message", files: map[string]string{"docs/x.md": "-\n", "alerts.yml": "a: See docs/x.md.\nb: See docs/y.md.\n"},
 		want: []string{"links alerts.yml:2"}},
+	{name: "dead heading in a message", files: map[string]string{"docs/x.md": "## A full disk\n",
+		"alerts.yml": `a: See docs/x.md#a-full-disk.
+b: See docs/x.md#a-disk.
+c: Follow "A full disk" in docs/x.md.
+d: Follow "A disk" in docs/x.md.
+e: "Follow \"A disk\" in docs/x.md."
+`},
+		want: []string{"links alerts.yml:2", "links alerts.yml:4", "links alerts.yml:5"}},
 	{name: "dead links", files: map[string]string{"docs/x.md": "[a](none.md) and [b](../server)\n\n```\n[c](in code)\n```\n`[d](e)`\n[f]: ../none\n[g](#here)\n[h](#the-clcheck-reply)\n## The `CL.CHECK` reply\n"},
 		want: []string{"links docs/x.md:1", "links docs/x.md:7", "links docs/x.md:8"}},
 }
