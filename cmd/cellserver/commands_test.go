@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -16,10 +15,7 @@ import (
 func TestGeneratedDocs(t *testing.T) {
 	const page = "../../docs/reference/command-line.md"
 	gendoc.WantCurrent(t, page, "options", help.MarkdownOptions(remote.ReportOptions))
-
-	// For a command's own options, the page points to --help.
-	optionList := regexp.MustCompile("(?m)(^- `--.*\n)+\n")
-	gendoc.WantCurrent(t, page, "commands", optionList.ReplaceAllString(commands.Markdown(), ""))
+	gendoc.WantCurrent(t, page, "commands", commands.Markdown())
 }
 
 func TestHelpFitsATerminal(t *testing.T) {

@@ -93,46 +93,76 @@ func TestReadmeCommands(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	lines := indentedCommands(harness.ReadText(t, "../../README.md"))
-	if len(lines) != 26 || lines[1] != "go run ./cmd/cellserver" || !strings.Contains(lines[2], "CL.THROTTLE") || lines[8] != "go test ./..." {
-		t.Fatalf("want the clone, the server, CL.THROTTLE with its reply, the tests, four commands on a policy, and a replay: %q", lines)
+	if len(lines) != 16 || lines[1] != "go run ./cmd/cellserver" || lines[15] != "go test ./..." {
+		t.Fatalf("want the clone, the server, an allowed and a refused call with their replies, and the tests: %q", lines)
 	}
 	command := func(line int) string { return strings.TrimPrefix(lines[line], "$ ") }
-	reply := ""
-	for _, line := range lines[3:8] {
-		reply += strings.Fields(line)[2] + `\n`
+	reply := func(firstLine int) (numbers string) {
+		for _, line := range lines[firstLine : firstLine+5] {
+			numbers += strings.Fields(line)[2] + `\n`
+		}
+		return numbers
 	}
 	s := openTerminals(t)
 	ended := s.serve(command(1), s.store)
-	s.prints(command(2), "^"+reply+"$")
+	s.prints(command(2), "^"+reply(3)+"$")
+	s.prints(command(8), `\n`+reply(10)+"$")
 	s.prints("redis-cli SHUTDOWN", `^$`)
 	<-ended
-	s.serve(command(9), s.store)
-	s.prints(command(10), "^"+lines[11]+`\n$`)
-	s.prints(command(12), "^"+lines[13]+`\n$`)
-	// The columns' widths and the time until the month ends depend on the day.
-	usedAndLeft := strings.Join(strings.Fields(lines[18])[:5], " +")
-	s.prints(command(14)+" --url redis://127.0.0.1:6379", "(?s)^"+regexp.QuoteMeta(lines[15])+".*burst 200.*"+usedAndLeft)
-	s.prints(command(20), regexp.QuoteMeta(strings.Join(lines[22:], "\n")))
+	s.prints("ls -d appendonlydir dump.rdb", `^appendonlydir\ndump.rdb\n$`)
 }
 
-func TestPolicyTourCommands(t *testing.T) {
+// fromClone turns a command that starts an installed program into a go run.
+func fromClone(command string) string { return "go run ./cmd/" + strings.TrimSpace(command) }
+
+// TestPlansTour also puts cellgate in front, with the example rules that name a policy.
+func TestPlansTour(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	realredis.Tool(t, "curl")
-	page := harness.ReadText(t, "../../docs/start/policy.md")
-	commands := harness.CodeBlocks(t, "start/policy.md", "From a policy to a 429", 5)
-	for i := range commands {
-		commands[i] = strings.TrimSpace(commands[i])
-	}
+	const page, heading = "how-to/plans.md", "Trying a plan"
+	commands := harness.CodeBlocks(t, page, heading, 3)
+	start, check, assign := commands[0], commands[1], commands[2]
 	s := openTerminals(t)
-	s.serve(commands[0], s.store)
-	s.serve(commands[1], s.gate)
-	s.prints(commands[2], `429\n`)
-	s.prints("curl -sf "+regexp.MustCompile(`http://localhost\S*`).FindString(page), `(?i)<html`)
-	s.prints(commands[3], `^OK\n$`)
-	s.prints(commands[2], `^ *30 200\n$`)
-	s.prints(commands[4], `^1\n$`)
-	s.prints(commands[2], `429\n`)
+	s.serve(fromClone(start), s.store)
+	s.prints(check, ` 1\n$`)
+	s.prints("curl -sf "+regexp.MustCompile(`http://localhost:\d+`).FindString(harness.DocSection(t, page, heading)), `(?i)<html`)
+	s.prints(assign, `^OK\n$`)
+	s.prints(check, `^ *30 0\n$`)
+
+	const requests = `curl -s -o /dev/null -w '%{http_code}\n' 'http://127.0.0.1:8080/check?[1-30]' | sort | uniq -c`
+	s.serve(fromClone("cellgate --rules deploy/cellgate/policy.yaml --store redis://127.0.0.1:6379"), s.gate)
+	s.prints(requests, `429\n`)
+	s.prints("redis-cli CL.ASSIGN 127.0.0.1 PLAN pro", `^OK\n$`)
+	s.prints(requests, `^ *30 200\n$`)
+	s.prints("redis-cli CL.UNASSIGN 127.0.0.1 PLAN", `^1\n$`)
+	s.prints(requests, `429\n`)
+}
+
+// TestUsagePage asks the page's questions about a caller who is over one limit and near another.
+func TestUsagePage(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	realredis.Tool(t, "jq")
+	const page = "how-to/usage.md"
+	installed := strings.NewReplacer("cellserver ", "CELLSERVER_URL=redis://127.0.0.1:6379 ./cellserver ").Replace
+	history := harness.CodeBlocks(t, page, "Who was refused in the last hour?", 2)
+	s := openTerminals(t)
+	copyFile(t, harness.Binary(t, false), filepath.Join(s.clone, "cellserver"))
+	ended := s.serve(fromClone(history[0]), s.store)
+	// These calls cost more than the burst, so they are refused however slowly the machine runs.
+	s.prints("redis-cli -r 10 CL.CHECK alice api 21 && redis-cli CL.THROTTLE key 15 30 60 17", `^1\n`)
+	s.prints("redis-cli CL.RESET alice api month 8000 && redis-cli CL.RESET bob api month 7999", `^OK\nOK\n$`)
+	s.prints(installed(harness.CodeBlocks(t, page, "Who is being refused now?", 1)[0]), `(?s)alice +api minute.*Caller alice.*8,000`)
+	s.prints(harness.CodeBlocks(t, page, "Who is near their quota?", 1)[0], `^0\nalice\n$`)
+	s.prints(installed(harness.CodeBlocks(t, page, "Is this limit too tight?", 1)[0]), `(?s)burst 20 would refuse.*burst 50 would refuse`)
+
+	// A stopping server logs its refusals at once.
+	s.prints("redis-cli SHUTDOWN", `^$`)
+	<-ended
+	const tooOld = `{"caller": "alice", "count": 5, "reason": "limit", "limit": "api minute", "since": "2020-01-01T00:00:00Z"}`
+	s.prints("echo '"+tooOld+"' >>cellserver.log; "+strings.Replace(history[1], "jq -n", "jq -cSn", 1),
+		"^"+regexp.QuoteMeta(`{"alice":{"api minute":10},"key":{"30/1m burst 16":1}}`))
 }
 
 // TestInstallSteps pastes each start page's install step, and then uses what it has installed.

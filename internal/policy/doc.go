@@ -25,6 +25,8 @@
 // has, or w/month:15T18:30:07 if the cycle has a time. A zone has the name that the rule gives it. When a
 // limit's key changes, package policycmd moves the usage: see docs/dev/decisions/0037-usage-by-name.md.
 //
+// If the clocks skip the time of a cycle, the month begins when they jump. If they show it twice, it begins at the first.
+//
 // An identity that is empty, long or has a closing brace cannot be a hash tag. Its keys get a tag that
 // has the identity's slot, followed by the identity in hex, cl:{tag}[hex], or by a hash of a long one,
 // cl:{tag}(hex). No such prefix begins with another, so no identity reaches another's keys.
@@ -36,6 +38,10 @@
 //
 // The manual calls an extra a top-up, and docs/reference/policies.md has the usual cases. These are the
 // others.
+//
+// A top-up also applies to a count of 0. It does not apply to a call that names a plan with another period. The unspent
+// part of a suspended top-up applies again if the limit returns before the top-up ends. A repetition with the same
+// EXAT and a smaller total lowers a top-up that is in force, and is logged as a warning.
 //
 // A top-up parts from its count if it is suspended, or if the count starts at 0 in a fresh month. The server
 // then counts as spent whatever the caller has used above the count of the assigned rule, even if the calls
@@ -73,6 +79,11 @@
 // same, but only for a caller who has no assignments.
 //
 // # Warnings about an edit
+//
+// An edit gets a warning if it removes a policy, a plan, a limit, a ban or a fail closed, if a limit becomes or stops
+// being shadow or unlimited, if a plan enforces a limit that is a shadow for others, if a limit changes between a
+// bucket and a window or suspends its top-ups, and if it leaves callers a tenth or less. Only the two files are
+// compared, so overrides and usage play no part.
 //
 // To compare rates, a month is 30 days and a year is 365. A new limit gets a warning if it leaves
 // callers a tenth or less of an existing limit of the same policy and plan, unless another limit has

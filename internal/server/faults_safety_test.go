@@ -16,7 +16,7 @@ const safety = "safety"
 type loss string
 
 const (
-	lossByKill      loss = "[`kill -9`]"
+	lossByKill      loss = "`kill -9`"
 	lossOnFullDisk  loss = "A [full disk]"
 	lossOfFiles     loss = "[Damaged, missing or older files]"
 	lossInFailover  loss = "[A failover]"

@@ -9,6 +9,22 @@
 // The file is read as spreadsheets and databases export it. A cell whose meaning is in doubt is a fault,
 // and the choice of columns is always printed.
 //
+// # Columns and dates
+//
+// Each role takes the first of its usualNames that the file has. But if a file has a column named id, and one
+// named plan or cycle, no other names are used for those three roles.
+//
+// A Unix time, or a timestamp with an offset, renews at the same time in UTC all year. If it is midnight in the
+// row's time zone, or as written, it is taken for a date. A zone after an @ in the same cell makes it follow that
+// zone's daylight saving time. 28 February may stand for the days 28 to 31, so a caller who has a later billing day
+// keeps it. A change from 15 to 15T18:30 would begin the month twice on the 15th or the 16th, so it is left to a
+// later run, with a warning.
+//
+// # Failures
+//
+// An invalid file changes nothing. If the server refuses some callers, the others are still changed, and the sync
+// then fails. It waits up to a minute for a cluster that is down.
+//
 // # Memory
 //
 // The file is read once, as a stream, and only the cells in use are kept. A sync may run in a server's

@@ -16,6 +16,15 @@
 // them. When a container's CPU limit changes, the server adjusts GOMAXPROCS, and logs the new limit
 // within 10 seconds.
 //
+// The memory budget is maxmemory at the start, but at least 64 MB if the container has room. These are its shares:
+//
+//	all clients          25%, and down to 12.5% as long limits fill the server; then the largest are closed
+//	unread replies       12.5%, at most 256 MB, and 64 MB for one client; then its commands are not read
+//	relayed connections  12.5%; then new ones are refused
+//	TLS handshakes       6.25%; then new ones wait
+//	a running script     50%, at most 1 GB; then it fails
+//	the script cache     6.25%, at most 256 MB; then old scripts are dropped
+//
 // The memory limit is the container's, or else the machine's memory. It is read through a [Gauge], and all
 // that is derived from it, such as the default of maxmemory, follows its changes.
 //

@@ -20,6 +20,9 @@
 // that had not loaded the AOF is loaded too, except under an explicit appendonly yes, and the start warns. Redis's
 // snapshots lack the record, and count as such unless the AOF is certain to be newer.
 //
+// A server that starts in a full or read-only directory goes on as after any fault of the disk. A node of a cluster
+// exits instead, and so does a server with an explicit appendonly yes that cannot open its AOF.
+//
 // A snapshot that was not loaded is kept by a hard link, and an AOF by renaming its manifest. If such a
 // name is taken, the next one gets a number. A newer file under another name than the configured one
 // only gets a warning, since it may be another server's.
@@ -62,7 +65,9 @@
 //
 // # Skipped calls
 //
-// Package engine decides which calls are skipped, in skip.go and slack.go. A replica writes every call.
+// Package engine decides which calls are skipped, in skip.go and slack.go. Only calls that take tokens are, and never a
+// reservation or a settlement, so a limit is never stricter after a crash. WAITAOF does not prevent it. A replica writes
+// every call. A shutdown, or lowering either setting, writes the keys with skipped calls, and blocks calls meanwhile.
 //
 // A rewrite cannot tell a bucket from a ban, a long window or a number that was SET. So each shard
 // keeps fingerprints of about the last 130,000 skipped states, in 512 KiB, and a rewrite leaves out

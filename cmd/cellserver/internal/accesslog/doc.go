@@ -12,4 +12,21 @@
 //
 // The window for sorting is a number of calls rather than a time. That bounds its memory, lets a small
 // export have any order, and keeps one stamp from the future from making all later lines late.
+//
+// # Formats
+//
+// The formats are the common and combined logs, the defaults of Envoy, Istio, HAProxy, APISIX and AWS's load
+// balancers, W3C logs, JSON lines and arrays, logfmt, CSV with a header, and the output of redis-cli MONITOR. The
+// wrappings are gzip and the prefixes of Docker, Kubernetes, syslog and grep. Unnamed fields become extra1, extra2
+// and so on. A time without a zone is in UTC.
+//
+// A replay fails if most lines are skipped, or if the skipped lines are both more than ten and more than 10% of
+// the log. Lines that contain no request or no caller do not count for that.
+//
+// # Choices that get a warning
+//
+//   - With durations, the times are taken for the ends of the requests, unless the order of the lines shows otherwise.
+//   - If requests come from private addresses, an unnamed field with a few different addresses is taken for
+//     X-Forwarded-For. One that never changes is the server's own address, unless it is nginx's quoted extra1.
+//   - A line without a method is a call, and so is one that repeats a request's ID, since it may be a retry.
 package accesslog

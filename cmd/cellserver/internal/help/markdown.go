@@ -7,7 +7,7 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 )
 
-// Markdown returns the commands for a page in docs/reference. It leaves out their shared options.
+// Markdown returns the commands for a page in docs/reference. It leaves their options to --help.
 func (t *Table) Markdown() string {
 	var sections, others strings.Builder
 	for _, c := range t.commands {
@@ -22,9 +22,6 @@ func (t *Table) Markdown() string {
 			continue
 		}
 		fmt.Fprintf(&sections, "## %s\n\n    %s\n\n%s\n\n", c.Name, c.Synopsis(), summary)
-		if len(c.Options) > 0 {
-			fmt.Fprintln(&sections, MarkdownOptions(c.Options))
-		}
 	}
 	return sections.String() + "## Other commands\n\n" + others.String()
 }
