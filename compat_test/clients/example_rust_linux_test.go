@@ -3,13 +3,10 @@ package clients_test
 import (
 	"errors"
 	"net/http"
-	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
@@ -17,20 +14,13 @@ func TestRustExample(t *testing.T) { testExample(t, rustExample()) }
 
 func rustExample() example {
 	return example{
-		page: "rust.md", blocks: 2, build: buildRustExample,
+		folder: "rust", addressSetting: "CELLSERVER_NODES", build: buildRustExample,
 		outageStatus: http.StatusOK, timeout: time.Second, warning: "rate limit not checked",
 	}
 }
 
-func buildRustExample(t *testing.T, blocks []string) launcher {
-	target := filepath.Join(installedFor(t, "axum", "Cargo.lock", "cargo"), "target")
-	wantPinned(t, "axum/Cargo.toml", blocks[0])
-	folder := t.TempDir()
-	if err := os.CopyFS(folder, os.DirFS("axum")); err != nil {
-		t.Fatal(err)
-	}
-	code := strings.Replace(blocks[1], `"127.0.0.1:8000"`, `std::env::var("ADDRESS")?`, 1)
-	harness.WriteText(t, filepath.Join(folder, "src", "main.rs"), code)
+func buildRustExample(t *testing.T, folder string) launcher {
+	target := filepath.Join(installedFor(t, "axum", filepath.Join(folder, "Cargo.lock"), "cargo"), "target")
 	program := filepath.Join(folder, "example")
 	if err := errors.Join(
 		testenv.RunIn(folder, "cargo", "rustc", "--quiet", "--offline", "--locked", "--target-dir", target, "--", "--deny", "warnings"),
@@ -38,5 +28,5 @@ func buildRustExample(t *testing.T, blocks []string) launcher {
 	); err != nil {
 		t.Fatal(err)
 	}
-	return func(l launch) []string { return l.exporting("ADDRESS="+l.address(), program) }
+	return func(l launch) []string { return l.exporting("LISTEN_ADDRESS="+l.address(), program) }
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/compat_test/internal/harness"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
@@ -15,23 +14,22 @@ func TestSpringBootExample(t *testing.T) { testExample(t, springBootExample()) }
 
 func springBootExample() example {
 	return example{
-		page: "spring-boot.md", blocks: 3, build: buildSpringBootExample,
+		folder: "spring-boot", addressSetting: "SPRING_DATA_REDIS_CLUSTER_NODES", build: buildSpringBootExample,
+		plainSetting: func(port string) string { return "SPRING_DATA_REDIS_PORT=" + port },
 		outageStatus: http.StatusOK, timeout: time.Second, warning: "Rate limit not checked",
 	}
 }
 
-func buildSpringBootExample(t *testing.T, blocks []string) launcher {
-	libraries := filepath.Join(installedFor(t, "spring", "pom.xml", "javac"), "lib", "*")
-	wantPinned(t, "spring/pom.xml", blocks[0])
-	folder := t.TempDir()
-	harness.WriteText(t, filepath.Join(folder, "application.properties"), blocks[1])
-	harness.WriteText(t, filepath.Join(folder, "DemoApplication.java"), blocks[2])
-	if err := testenv.RunIn(folder, "javac", "-d", ".", "-cp", libraries, "DemoApplication.java"); err != nil {
+// buildSpringBootExample does without Maven, whose plugins would have to be downloaded.
+func buildSpringBootExample(t *testing.T, folder string) launcher {
+	libraries := filepath.Join(installedFor(t, "spring", filepath.Join(folder, "pom.xml"), "javac"), "lib", "*")
+	if err := testenv.RunIn(folder, "javac", "-d", "classes", "-cp", libraries, "src/main/java/com/example/demo/DemoApplication.java"); err != nil {
 		t.Fatal(err)
 	}
+	classPath := folder + "/classes:" + folder + "/src/main/resources:" + libraries
 	return func(l launch) []string {
 		return l.exporting(
-			"java", "-XX:TieredStopAtLevel=1", "-cp", folder+":"+libraries, "com.example.demo.DemoApplication",
+			"java", "-XX:TieredStopAtLevel=1", "-cp", classPath, "com.example.demo.DemoApplication",
 			"--server.address="+l.host, "--server.port="+strconv.Itoa(l.port),
 			"--spring.main.cloud-platform=kubernetes", // where Spring Boot trusts X-Forwarded-For by default
 		)

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,13 +17,16 @@ import (
 
 // This file runs the examples for Ruby, PHP and .NET. README.md says how to choose their versions.
 
-// webExample describes a page whose requests pass in an outage, after about a second.
-func webExample(page string, blocks int, build func(*testing.T, []string) launcher) example {
+// webExample describes an example whose requests pass in an outage, after about a second.
+func webExample(folder string, build func(*testing.T, string) launcher) example {
 	return example{
-		page: page, blocks: blocks, build: build,
+		folder: folder, build: build,
 		outageStatus: http.StatusOK, timeout: time.Second, warning: "Rate limit not checked",
 	}
 }
+
+// addressOf returns the setting that points the Ruby or PHP example at a port.
+func addressOf(port string) string { return "CELLSERVER_ADDRESS=127.0.0.1:" + port }
 
 // skipOptional skips a test whose client is in none of the registries that CI uses. .ci/tests.sh
 // accepts a skip that ends with these words.
@@ -35,9 +37,8 @@ func skipOptional(t *testing.T, need string) {
 
 // rubyExample has the timeout of one attempt, because a call that is held for that long counts twice.
 func rubyExample() example {
-	e := webExample("ruby.md", 4, func(t *testing.T, blocks []string) launcher {
-		return buildRails(t, "redis", blocks[:3]) // the last block is for cluster mode
-	})
+	e := webExample("ruby", buildRails("redis"))
+	e.addressSetting, e.plainSetting = "CELLSERVER_ADDRESS", addressOf
 	e.timeout, e.isStandalone = 500*time.Millisecond, true
 	return e
 }
@@ -52,8 +53,9 @@ func TestRubyClusterExample(t *testing.T) {
 	if testenv.RunIn(".", "ruby", "-rredis-clustering", "-e", "") != nil {
 		skipOptional(t, "the gem redis-clustering")
 	}
-	r := &exampleRun{example: rubyExample(), cluster: newChartCluster(t), blocked: newCaller()}
-	r.command = buildRails(t, "redis-clustering", r.codeBlocks(t))
+	e := rubyExample()
+	e.build, e.addressSetting, e.isStandalone = buildRails("redis-clustering"), "CELLSERVER_NODES", false
+	r := newExampleRun(t, e)
 	r.busy, r.idle = r.start(t), r.start(t)
 	r.startBeforeServers(t)
 	r.useUpLimit(t)
@@ -67,39 +69,43 @@ func TestRubyClusterExample(t *testing.T) {
 	r.killMaster(t)
 }
 
-func buildRails(t *testing.T, client string, blocks []string) launcher {
-	rackup, folder := realredis.Tool(t, "rackup"), writeApplication(t, "ruby/config.ru", blocks)
-	if err := testenv.RunIn(".", "ruby", "-rrails", "-rconnection_pool", "-r"+client, "-e", ""); err != nil {
-		realredis.Missing(t, err)
-	}
-	return func(l launch) []string {
-		return l.exporting(
-			"CELLSERVER_GEM="+client,
-			rackup, "--env", "production", "--host", l.host, "--port", strconv.Itoa(l.port), filepath.Join(folder, "config.ru"),
-		)
+func buildRails(client string) func(*testing.T, string) launcher {
+	return func(t *testing.T, folder string) launcher {
+		rackup := realredis.Tool(t, "rackup")
+		if err := testenv.RunIn(".", "ruby", "-rrails", "-rconnection_pool", "-r"+client, "-e", ""); err != nil {
+			realredis.Missing(t, err)
+		}
+		starter := filepath.Join(folder, "config.ru")
+		harness.WriteText(t, starter, harness.ReadText(t, "ruby/config.ru"))
+		return func(l launch) []string {
+			return l.exporting("CELLSERVER_GEM="+client, rackup, "--env", "production", "--host", l.host, "--port", strconv.Itoa(l.port), starter)
+		}
 	}
 }
 
 func phpExample() example {
-	e := webExample("php.md", 4, buildLaravel)
+	e := webExample("php", buildLaravel)
+	e.addressSetting, e.plainSetting = "CELLSERVER_ADDRESS", addressOf
 	e.isStandalone = true
 	return e
 }
 
 func TestPHPExample(t *testing.T) { testExample(t, phpExample()) }
 
-// TestPHPServeExample starts the application as the page does. Without a php.ini, artisan serve hides exported
-// variables from the application.
+// TestPHPServeExample starts the application as examples/README.md does. Without a php.ini, artisan serve hides
+// exported variables from the application.
 func TestPHPServeExample(t *testing.T) {
 	testenv.SkipUnlessAll(t)
-	r := &exampleRun{example: phpExample(), cluster: newChartCluster(t)}
-	blocks := r.codeBlocks(t)
-	r.command = func(l launch) []string {
-		return []string{
-			"php", "-d", "variables_order=EGPCS", filepath.Join(writeLaravel(t, blocks, l), "server.php"),
-			"serve", "--host", l.host, "--port", strconv.Itoa(l.port),
+	e := phpExample()
+	e.build = func(t *testing.T, files string) launcher {
+		return func(l launch) []string {
+			return []string{
+				"php", "-d", "variables_order=EGPCS", filepath.Join(writeLaravel(t, files, l), "server.php"),
+				"serve", "--host", l.host, "--port", strconv.Itoa(l.port),
+			}
 		}
 	}
+	r := newExampleRun(t, e)
 	r.busy, r.idle = r.start(t), r.start(t)
 	r.cluster.startAll(t)
 	r.busy.awaitAnswer(t, newCaller())
@@ -107,43 +113,53 @@ func TestPHPServeExample(t *testing.T) {
 	r.useUpLimit(t)
 }
 
-func buildLaravel(t *testing.T, blocks []string) launcher {
+func buildLaravel(t *testing.T, files string) launcher {
 	return func(l launch) []string {
 		// A request that finds no free worker would also wait for the timeout of the request before it.
 		workers := "PHP_CLI_SERVER_WORKERS=" + strconv.Itoa(outageRequests)
-		return []string{"env", workers, "php", "-S", l.address(), filepath.Join(writeLaravel(t, blocks, l), "server.php")}
+		return []string{"env", workers, "php", "-S", l.address(), filepath.Join(writeLaravel(t, files, l), "server.php")}
 	}
 }
 
-// writeLaravel gives each instance its own folder, because the password is in the file .env.
-func writeLaravel(t *testing.T, blocks []string, l launch) (folder string) {
+// writeLaravel gives each instance its own folder, because the settings are in the file .env.
+func writeLaravel(t *testing.T, files string, l launch) (folder string) {
 	php := realredis.Tool(t, "php")
 	if err := testenv.RunIn(".", php, "-r", `require getenv('CELLSERVER_LARAVEL') ?: 'Illuminate/autoload.php'; new Redis();`); err != nil {
 		realredis.Missing(t, err)
 	}
-	folder = writeApplication(t, "php/server.php", blocks)
-	dotenv := filepath.Join(folder, ".env")
-	harness.WriteText(t, dotenv, strings.Replace(harness.ReadText(t, dotenv), "CELLSERVER_PASSWORD='PASSWORD'", strings.Join(l.settings, "\n"), 1))
+	folder = t.TempDir()
+	if err := os.CopyFS(folder, os.DirFS(files)); err != nil {
+		t.Fatal(err)
+	}
+	harness.WriteText(t, filepath.Join(folder, "server.php"), harness.ReadText(t, "php/server.php"))
+	harness.WriteText(t, filepath.Join(folder, ".env"), strings.Join(l.settings, "\n")+"\n")
 	return folder
 }
 
 func TestDotnetExample(t *testing.T) {
 	needNuGet(t)
-	testExample(t, webExample("dotnet.md", 3, func(t *testing.T, blocks []string) launcher {
-		return buildDotnet(t, blocks[0], blocks[1])
-	}))
+	testExample(t, webExample("dotnet", buildDotnet))
 }
 
 func TestDotnetClusterExample(t *testing.T) {
 	needNuGet(t)
-	testExample(t, webExample("dotnet.md", 3, func(t *testing.T, blocks []string) launcher {
-		before, rest, found := strings.Cut(blocks[1], "var options = ")
-		if !found {
-			t.Fatal("the example has no line that the one for cluster mode can replace")
-		}
-		_, after, _ := strings.Cut(rest, "\n")
-		return buildDotnet(t, blocks[0], before+blocks[2]+after)
+	testExample(t, webExample("dotnet", func(t *testing.T, folder string) launcher {
+		// The line for cluster mode is in a comment, and takes the place of the line for the standalone port.
+		replaceInProgram(t, folder, "\nvar options = ", "\n// standalone: ")
+		replaceInProgram(t, folder, "\n// var options = ", "\nvar options = ")
+		return buildDotnet(t, folder)
 	}))
+}
+
+// replaceInProgram edits the test's copy of the .NET example.
+func replaceInProgram(t *testing.T, folder, old, replacement string) {
+	t.Helper()
+	path := filepath.Join(folder, "Program.cs")
+	program := harness.ReadText(t, path)
+	if count := strings.Count(program, old); count != 1 {
+		t.Fatalf("Program.cs contains %q %d times, want once", old, count)
+	}
+	harness.WriteText(t, path, strings.Replace(program, old, replacement, 1))
 }
 
 func needNuGet(t *testing.T) {
@@ -162,42 +178,15 @@ const dualStackKestrel = `builder.WebHost.UseSockets(sockets => sockets.CreateBo
 });
 `
 
-func buildDotnet(t *testing.T, commands, program string) launcher {
-	dotnet, parent := realredis.Tool(t, "dotnet"), t.TempDir()
-	harness.WriteText(t, filepath.Join(parent, "nuget.config"), fmt.Sprintf(
+func buildDotnet(t *testing.T, folder string) launcher {
+	dotnet := realredis.Tool(t, "dotnet")
+	harness.WriteText(t, filepath.Join(folder, "nuget.config"), fmt.Sprintf(
 		`<configuration><packageSources><clear/><add key="test" value=%q/></packageSources></configuration>`, os.Getenv("CELLSERVER_NUGET")))
-	if err := testenv.RunIn(parent, "sh", "-ec", commands); err != nil {
-		t.Fatal(err)
-	}
-	folder := filepath.Join(parent, "hello")
-	harness.WriteText(t, filepath.Join(folder, "Program.cs"), strings.Replace(program, "var app =", dualStackKestrel+"var app =", 1))
+	replaceInProgram(t, folder, "var app =", dualStackKestrel+"var app =")
 	if err := testenv.RunIn(folder, dotnet, "build", "--disable-build-servers", "-warnaserror", "--output", "out"); err != nil {
 		t.Fatal(err)
 	}
 	return func(l launch) []string {
 		return l.exporting(dotnet, filepath.Join(folder, "out", "hello.dll"), "--urls", "http://"+l.address())
 	}
-}
-
-var fileComment = regexp.MustCompile(`\A(?:<\?php\n)?(?:#|//) (\S+)\n`)
-
-// writeApplication fills a new folder with a copy of the file that starts the framework, and with the
-// blocks. The comment at the top of a block names its file. A later block replaces an earlier one.
-func writeApplication(t *testing.T, starter string, blocks []string) (folder string) {
-	folder = t.TempDir()
-	if err := testenv.RunIn(".", "cp", starter, folder); err != nil {
-		t.Fatal(err)
-	}
-	for _, block := range blocks {
-		match := fileComment.FindStringSubmatch(block)
-		if match == nil {
-			t.Fatalf("want a comment with the file's name at the top of:\n%s", block)
-		}
-		path := filepath.Join(folder, match[1])
-		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-			t.Fatal(err)
-		}
-		harness.WriteText(t, path, block)
-	}
-	return folder
 }

@@ -1,9 +1,13 @@
 package clients_test
 
 import (
+	"io/fs"
+	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,22 +19,26 @@ import (
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
-// An example is a page in docs/start whose code is a web application. All examples follow the same
+// An example is a web application in a folder of examples/. All these examples follow the same
 // conventions, so that one test can run them:
 //
 //   - GET / is limited by CL.THROTTLE with the key "api:" and the client's address or IPv6 prefix, and the
 //     numbers 15, 30 and 60.
-//   - The nodes are 10.0.0.1:6379 to 10.0.0.3:6379, or cellserver:6380 for a balancer of their standalone ports.
-//   - The user is app, and the password is in the setting CELLSERVER_PASSWORD.
+//   - The login is in the settings CELLSERVER_USER and CELLSERVER_PASSWORD.
+//   - The address is in a setting too. Only the example for .NET has it in its code, where the nodes are 10.0.0.1:6379
+//     to 10.0.0.3:6379, and cellserver:6380 is a balancer of their standalone ports.
 type example struct {
-	page   string // the file's name in docs/start
-	blocks int    // how many code blocks with a language it has, so that a new one cannot go untested
-	// build makes a program of the code blocks, which have the test's addresses. Several instances of it run at once.
-	build func(t *testing.T, blocks []string) launcher
+	folder string // its name in examples/
+	// build makes a program of a copy of the folder, which has the test's rate. Several instances of it run at once.
+	build func(t *testing.T, folder string) launcher
+	// addressSetting names the setting for the standalone port's address, or for the list of nodes.
+	addressSetting string
+	// plainSetting returns the setting for a single server on a local port. It is nil if no setting can choose one.
+	plainSetting func(port string) string
 	// isStandalone is set if it connects to the standalone port.
 	isStandalone bool
 
-	// These are what the page promises for a request that the server does not decide.
+	// These are what examples/README.md promises for a request that the server does not decide.
 	outageStatus int
 	timeout      time.Duration // the longest wait
 	warning      string        // a text in the application's output
@@ -38,7 +46,7 @@ type example struct {
 
 const (
 	exampleBurst = 16
-	// examplePeriod is the seconds in which a token comes back. It replaces the pages' rate, so that counts stay exact.
+	// examplePeriod is the seconds in which a token comes back. It replaces the examples' rate, so that counts stay exact.
 	examplePeriod = 3600
 	// recoveryTime is how long a client may take to find a master that is serving. It is well below
 	// the minute after which some clients give up a dead connection by default.
@@ -53,7 +61,8 @@ const (
 type exampleRun struct {
 	example
 	cluster *portCluster
-	command launcher
+	program launcher     // knows no server
+	command launcher     // the program with the settings for the cluster
 	busy    *application // gets requests during each change
 	idle    *application // gets none until the change is over
 	blocked string       // a caller who has no tokens left
@@ -63,8 +72,7 @@ type exampleRun struct {
 // because the example keeps its own timeout.
 func testExample(t *testing.T, e example) {
 	testenv.SkipUnlessAll(t)
-	r := &exampleRun{example: e, cluster: newChartCluster(t), blocked: newCaller()}
-	r.command = e.build(t, r.codeBlocks(t))
+	r := newExampleRun(t, e)
 	r.busy, r.idle = r.start(t), r.start(t)
 	step(t, "start before the servers", r.startBeforeServers)
 	step(t, "429", r.useUpLimit)
@@ -73,6 +81,9 @@ func testExample(t *testing.T, e example) {
 	t.Run("mapped IPv4", r.countMappedIPv4)
 	t.Run("rejected login", r.rejectLogins)
 	t.Run("missing permission", r.denyCommand)
+	if e.plainSetting != nil {
+		t.Run("plain server", r.usePlainServer)
+	}
 	step(t, "CLUSTER FAILOVER", func(t *testing.T) { r.repeatHandover(t, r.failOver) })
 	step(t, "stopped master", func(t *testing.T) { r.repeatHandover(t, r.stopMaster) })
 	step(t, "killed master", r.killMaster)
@@ -82,6 +93,18 @@ func testExample(t *testing.T, e example) {
 	}
 	step(t, "hung servers", r.hangServers)
 	step(t, "killed servers", r.killServers)
+}
+
+// newExampleRun builds an example for three nodes that have not started yet.
+func newExampleRun(t *testing.T, e example) *exampleRun {
+	r := &exampleRun{example: e, cluster: newChartCluster(t), blocked: newCaller()}
+	to := exampleAddresses{standalone: r.cluster.startBalancer(t).address}
+	for _, n := range r.cluster.nodes {
+		to.nodes = append(to.nodes, testenv.Address(n.Port))
+	}
+	r.program = e.build(t, e.copyFiles(t, to))
+	r.command = e.connect(r.program, to)
+	return r
 }
 
 func (r *exampleRun) start(t *testing.T) *application {
@@ -95,35 +118,82 @@ func step(t *testing.T, name string, take func(*testing.T)) {
 	}
 }
 
-var (
-	codeBlock   = regexp.MustCompile("(?ms)^```\\w+\n(.*?)^```$")
-	exampleRate = regexp.MustCompile(`\b15(\W{1,4})30(\W{1,4})60\b`)
-)
-
-// codeBlocks returns the page's code, with the test's addresses and rate.
-func (r *exampleRun) codeBlocks(t *testing.T) []string {
-	pairs := []string{"cellserver:6380", r.cluster.startBalancer(t).address}
-	for i, n := range r.cluster.nodes {
-		pairs = append(pairs, "10.0.0."+strconv.Itoa(i+1)+":6379", testenv.Address(n.Port))
-	}
-	return r.codeWith(t, pairs...)
+// exampleAddresses are the two ways to reach the test's nodes.
+type exampleAddresses struct {
+	standalone string
+	nodes      []string
 }
 
-// codeWith returns the page's code with the test's rate, and with the second text of each pair in place of the first.
-func (e example) codeWith(t *testing.T, pairs ...string) (blocks []string) {
-	page := harness.ReadText(t, filepath.Join("../../docs/start", e.page))
-	for _, match := range codeBlock.FindAllStringSubmatch(page, -1) {
-		code := exampleRate.ReplaceAllString(match[1], "15${1}1${2}"+strconv.Itoa(examplePeriod))
-		code = strings.NewReplacer(pairs...).Replace(code)
-		if strings.Contains(code, "10.0.0.") {
-			t.Fatalf("%s has an address that the test cannot replace:\n%s", e.page, code)
+// connect adds the settings for the address and the user to those of each launch.
+func (e example) connect(program launcher, to exampleAddresses) launcher {
+	settings := []string{"CELLSERVER_USER=app"}
+	if e.addressSetting != "" {
+		address := strings.Join(to.nodes, ",")
+		if e.isStandalone {
+			address = to.standalone
 		}
-		blocks = append(blocks, code)
+		settings = append(settings, e.addressSetting+"="+address)
 	}
-	if len(blocks) != e.blocks {
-		t.Fatalf("%s has %d code blocks, want %d", e.page, len(blocks), e.blocks)
+	return func(l launch) []string {
+		l.settings = slices.Concat(settings, l.settings)
+		return program(l)
 	}
-	return blocks
+}
+
+var exampleRate = regexp.MustCompile(`\b15(\W{1,4})30(\W{1,4})60\b`)
+
+// copyFiles returns a copy of the example's folder with the test's rate, so that no build writes into the checkout. If the
+// example has no setting for its address, the copy has the test's addresses too.
+func (e example) copyFiles(t *testing.T, to exampleAddresses) (folder string) {
+	var addresses []string
+	if e.addressSetting == "" {
+		addresses = []string{"cellserver:6380", to.standalone}
+		for i, node := range to.nodes {
+			addresses = append(addresses, "10.0.0."+strconv.Itoa(i+1)+":6379", node)
+		}
+	}
+	source, folder, rates := filepath.Join("../../examples", e.folder), t.TempDir(), 0
+	err := fs.WalkDir(os.DirFS(source), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if slices.Contains([]string{"target", "bin", "obj"}, name) {
+			return fs.SkipDir // somebody has built the example in the checkout
+		}
+		if entry.IsDir() {
+			return os.MkdirAll(filepath.Join(folder, name), 0o700)
+		}
+		text := harness.ReadText(t, filepath.Join(source, name))
+		rates += len(exampleRate.FindAllString(text, -1))
+		text = exampleRate.ReplaceAllString(text, "15${1}1${2}"+strconv.Itoa(examplePeriod))
+		text = strings.NewReplacer(addresses...).Replace(text)
+		if e.addressSetting == "" && strings.Contains(text, "10.0.0.") {
+			t.Fatalf("%s/%s has an address that the test cannot replace", source, name)
+		}
+		return os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if rates != 1 {
+		t.Fatalf("%s has the numbers 15, 30 and 60 in %d places, want 1", source, rates)
+	}
+	return folder
+}
+
+// usePlainServer is a user's first try, with a single server and no login.
+func (r *exampleRun) usePlainServer(t *testing.T) {
+	server, caller := harness.Start(t), newCaller()
+	harness.Throttle(t, harness.GoRedis(t, server, nil), "api:"+caller, exampleBurst-1, 1, examplePeriod, exampleBurst)
+	l := usualLaunch()
+	_, port, _ := net.SplitHostPort(server.Address)
+	l.settings = []string{r.plainSetting(port)}
+	a := startApplication(t, r.program, l)
+	a.awaitAnswer(t, caller)
+	a.awaitRefusals(t, caller)
+	if got := a.get(newCaller()); got.status != http.StatusOK {
+		t.Errorf("another caller: got %+v, want 200", got)
+	}
 }
 
 func (r *exampleRun) startBeforeServers(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,7 +35,7 @@ type application struct {
 type launch struct {
 	host     string   // the loopback address on which it listens
 	port     int      // set by startApplication
-	settings []string // each NAME=VALUE, for the place where the page says to put the password
+	settings []string // each NAME=VALUE, for the environment or for the file that the example reads
 }
 
 func usualLaunch() launch {
@@ -51,6 +52,9 @@ func (l launch) exporting(words ...string) []string {
 // A launcher returns the command that serves an example.
 type launcher func(launch) []string
 
+// exampleSetting matches the variables that an example must not inherit from whoever runs the tests.
+var exampleSetting = regexp.MustCompile(`^(CELLSERVER_(ADDRESS|NODES|USER|PASSWORD)|SPRING_\w+)=`)
+
 // startApplication does not wait until it answers.
 func startApplication(t *testing.T, commandFor launcher, l launch) *application {
 	l.port = testenv.FreePort(t)
@@ -62,7 +66,7 @@ func startApplication(t *testing.T, commandFor launcher, l launch) *application 
 	defer output.Close()
 	words := commandFor(l)
 	command := testenv.Command(words[0], words[1:]...)
-	command.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "CELLSERVER_PASSWORD=") })
+	command.Env = slices.DeleteFunc(os.Environ(), exampleSetting.MatchString)
 	command.Stdout, command.Stderr = output, output
 	testenv.EndWithTest(t, command)
 	if err := command.Start(); err != nil {

@@ -159,9 +159,10 @@ func (r *kubernetesRun) addStock(t *testing.T, s service, library string) {
 func (r *kubernetesRun) addExample(t *testing.T, s service, e example) {
 	blocked := newCaller()
 	harness.Throttle(t, r.master(t).Client, "api:"+blocked, exampleBurst-1, 1, examplePeriod, exampleBurst)
-	address := r.startBalancerWith(t, s.route).address // for both instances, since it is in the code
-	command := e.build(t, e.codeWith(t, "cellserver:6380", address, "10.0.0.1:6379", address, "10.0.0.2:6379", address, "10.0.0.3:6379", address))
-	r.add(t, s, e.page, noErrors, func(c *caller) {
+	address := r.startBalancerWith(t, s.route).address // for both instances
+	to := exampleAddresses{standalone: address, nodes: []string{address}}
+	command := e.connect(e.build(t, e.copyFiles(t, to)), to)
+	r.add(t, s, "examples/"+e.folder, noErrors, func(c *caller) {
 		a := startApplication(t, command, usualLaunch())
 		a.awaitAnswer(t, blocked)
 		c.call = func(string) (int64, error) {

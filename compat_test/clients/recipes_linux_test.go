@@ -21,7 +21,7 @@ func TestFirstCallRecipe(t *testing.T) {
 	runRecipe(t, program, harness.Start(t).Address)
 }
 
-// TestTimeoutRecipes: with the settings in docs/start/redis-clients.md, a call whose reply is late or lost fails,
+// TestTimeoutRecipes: with the settings in README.md, a call whose reply is late or lost fails,
 // and is sent only once.
 func TestTimeoutRecipes(t *testing.T) {
 	testenv.SkipUnlessAll(t)
@@ -29,7 +29,7 @@ func TestTimeoutRecipes(t *testing.T) {
 	extensions := map[string]string{
 		"go-redis": ".go", "redis-py": ".py", "ioredis": ".cjs", "node-redis": ".cjs", "Jedis": ".java", "Lettuce": ".java",
 	}
-	for _, row := range tableRows(t, clientsPage, "Sending a call only once", len(extensions)) {
+	for _, row := range tableRows(t, resultsPage, "Sending a call only once", len(extensions)) {
 		library := strings.Fields(row[0])[0]
 		t.Run(library, func(t *testing.T) {
 			t.Parallel()

@@ -97,7 +97,7 @@ func (c *portCluster) startStockClient(t *testing.T, name string, bound errorBou
 	s := &stockClient{caller: caller{name: name, via: c.startBalancer(t), errors: bound}}
 	library, _, _ := strings.Cut(name, "/") // a constructor may follow
 	program := programOf(t, library)
-	if name == "phpredis" { // it sometimes waits out this timeout of 60 s, as the manual says
+	if name == "phpredis" { // it sometimes waits out this timeout of 60 s, as README.md says
 		program = slices.Insert(program, 1, "-d", "default_socket_timeout=3")
 	}
 	s.ask = startProgram(t, s.via.address, program, name, "calls")

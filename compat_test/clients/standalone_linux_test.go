@@ -11,7 +11,7 @@ import (
 )
 
 // TestStandalonePort takes stock clients, our libraries and cellgate through the changes of a cluster,
-// each at one address. The manual's tables say what to expect of the stock clients. The test is not
+// each at one address. The tables in README.md say what to expect of the stock clients. The test is not
 // parallel, because they keep their default timeouts.
 func TestStandalonePort(t *testing.T) {
 	testenv.SkipUnlessAll(t)
@@ -20,7 +20,7 @@ func TestStandalonePort(t *testing.T) {
 	var stock []*stockClient
 	var rows [][]string // one for each client, although clients that behave alike share a row of the table
 	table := clientTable(t)
-	for _, row := range tableRows(t, clientsPage, "Pipelines and transactions", 5) {
+	for _, row := range tableRows(t, resultsPage, "Pipelines and transactions", 5) {
 		for client := range strings.SplitSeq(row[0], ", ") {
 			single := "Error" // also for redis-py made by from_url, whose name is not in the table of clients
 			if strings.HasPrefix(table[client].standalone, resendsCall) {
@@ -106,7 +106,7 @@ func TestStandalonePort(t *testing.T) {
 		t.Run("cut "+s.name, func(t *testing.T) {
 			got := []string{s.cutOutcome(t, "single", 1), s.cutOutcome(t, "pipeline", 5), s.cutOutcome(t, "transaction", 5)}
 			if !slices.Equal(got, rows[i][1:]) {
-				t.Errorf("got %q, and the manual says %q", got, rows[i][1:])
+				t.Errorf("got %q, and README.md says %q", got, rows[i][1:])
 			}
 		})
 	}
@@ -115,7 +115,7 @@ func TestStandalonePort(t *testing.T) {
 const resendsCall = "No error"
 
 // cutOutcome ends the connection after 3 of 5 calls, or before a single one. It returns the result in
-// the words of the manual.
+// the words of README.md.
 func (s *stockClient) cutOutcome(t *testing.T, way string, calls int) string {
 	key := harness.NewIdentity()
 	s.via.cutBefore("CL.THROTTLE", int64(min(calls, 4)))

@@ -9,9 +9,13 @@ import (
 	"github.com/cellserver/cellserver/compat_test/internal/harness"
 )
 
-const clientsPage = "start/redis-clients.md"
+// The paths of these pages start in docs/.
+const (
+	clientsPage = "start/redis-clients.md"
+	resultsPage = "../compat_test/clients/README.md"
+)
 
-// A clientRow is what the manual's two tables of clients say about one client.
+// A clientRow is what the manual's table of clients and the table of failovers in README.md say about one client.
 type clientRow struct {
 	send               string   // the code that sends CL.THROTTLE
 	settings           []string // the pieces of code for cluster mode
@@ -34,11 +38,11 @@ func clientTable(t *testing.T) map[string]clientRow {
 		t.Fatalf("%s does not give the text of the script", clientsPage)
 	}
 	table := map[string]clientRow{}
-	outcomes := tableRows(t, clientsPage, "What a failover does to calls", 14)
+	outcomes := tableRows(t, resultsPage, "What a failover does to calls", 14)
 	for i, cells := range tableRows(t, clientsPage, "Calls and settings", len(outcomes)) {
 		name := clientName.FindStringSubmatch(cells[0])[1]
 		if other := clientName.FindStringSubmatch(outcomes[i][0])[1]; other != name {
-			t.Fatalf("row %d of %s is %s in one table and %s in the other, want the same order", i+1, clientsPage, name, other)
+			t.Fatalf("row %d is %s in %s and %s in %s, want the same order", i+1, name, clientsPage, other, resultsPage)
 		}
 		table[name] = clientRow{
 			send:     scriptName.ReplaceAllLiteralString(codeSpans(cells[1])[0], `"`+spans[script]+`"`),

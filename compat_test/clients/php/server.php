@@ -1,6 +1,6 @@
 <?php
 
-// As much of a new Laravel application as docs/start/php.md needs. The test puts the page's files beside this one.
+// As much of a new Laravel application as examples/php needs. The test puts the example's files beside this one.
 // On the command line, it acts as artisan, whose command serve looks for this file's name.
 
 declare(strict_types=1);

@@ -1,4 +1,4 @@
-# As much of a new Rails application as docs/start/ruby.md needs. The test puts the page's files beside this one.
+# As much of a new Rails application as examples/ruby needs. The test puts the example's files beside this one.
 
 require 'logger'
 require 'socket'

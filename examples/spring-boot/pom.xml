@@ -1,4 +1,4 @@
-<!-- Pins the libraries of docs/start/spring-boot.md. Spring Boot's version fixes those of all the others. -->
+<!-- Start the application with `mvn spring-boot:run`. Spring Boot's version fixes those of all the other libraries. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <parent>
@@ -6,8 +6,12 @@
     <artifactId>spring-boot-starter-parent</artifactId>
     <version>4.2.1</version>
   </parent>
-  <groupId>cellserver</groupId>
-  <artifactId>example</artifactId>
+  <groupId>com.example</groupId>
+  <artifactId>demo</artifactId>
+  <version>0.0.1-SNAPSHOT</version>
+  <properties>
+    <java.version>25</java.version>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>org.springframework.boot</groupId>
@@ -18,4 +22,12 @@
       <artifactId>spring-boot-starter-data-redis</artifactId>
     </dependency>
   </dependencies>
+  <build>
+    <plugins>
+      <plugin>
+        <groupId>org.springframework.boot</groupId>
+        <artifactId>spring-boot-maven-plugin</artifactId>
+      </plugin>
+    </plugins>
+  </build>
 </project>

@@ -1,42 +1,3 @@
-# Spring Boot
-
-This application limits a route with Spring Data Redis and its default client, Lettuce. It connects to
-[three nodes](../operate/high-availability.md), and keeps working when their master changes. It uses
-[cluster mode](redis-clients.md#standalone-port-or-cluster-mode), because Lettuce can then leave a hung master without
-help from a load balancer. To try it with one server, see [Other setups](#other-setups).
-
-## Limit requests
-
-You need Java 25 or later, Maven, and a Spring Boot 4.2 project. Put these dependencies into the project's `pom.xml`:
-
-```xml
-<dependency>
-  <groupId>org.springframework.boot</groupId>
-  <artifactId>spring-boot-starter-web</artifactId>
-</dependency>
-<dependency>
-  <groupId>org.springframework.boot</groupId>
-  <artifactId>spring-boot-starter-data-redis</artifactId>
-</dependency>
-```
-
-Create the [user `app`](../operate/security.md#permissions) on your nodes, and export its password as
-`CELLSERVER_PASSWORD`. Then list the nodes, with their ordinary ports, in `src/main/resources/application.properties`:
-
-```properties
-spring.data.redis.cluster.nodes=10.0.0.1:6379,10.0.0.2:6379,10.0.0.3:6379
-spring.data.redis.username=app
-spring.data.redis.password=${CELLSERVER_PASSWORD}
-spring.data.redis.timeout=1s
-spring.data.redis.connect-timeout=1s
-# On Kubernetes, the default would let callers choose their address with X-Forwarded-For.
-server.forward-headers-strategy=none
-```
-
-The application allows each client address 16 requests at once, and after that 30 every 60 seconds. Save it as
-`src/main/java/com/example/demo/DemoApplication.java`:
-
-```java
 package com.example.demo;
 
 import io.lettuce.core.cluster.ClusterClientOptions;
@@ -51,6 +12,7 @@ import java.util.List;
 import org.slf4j.LoggerFactory;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
+// In Spring Boot 3.5, import this class from org.springframework.boot.autoconfigure.data.redis.
 import org.springframework.boot.data.redis.autoconfigure.LettuceClientOptionsBuilderCustomizer;
 import org.springframework.context.annotation.Bean;
 import org.springframework.dao.DataAccessException;
@@ -66,6 +28,8 @@ import org.springframework.web.servlet.HandlerInterceptor;
 import org.springframework.web.servlet.config.annotation.InterceptorRegistry;
 import org.springframework.web.servlet.config.annotation.WebMvcConfigurer;
 
+// This application limits a route with Spring Data Redis and its default client, Lettuce. The server's address is in
+// application.properties.
 @SpringBootApplication
 @EnableScheduling
 @RestController
@@ -90,12 +54,18 @@ public class DemoApplication implements WebMvcConfigurer {
         registry.addInterceptor(rateLimit).addPathPatterns("/");
     }
 
+    // In cluster mode, the application relies on these settings to survive a failover.
     @Bean
     static LettuceClientOptionsBuilderCustomizer failover() {
         return options -> {
             if (options instanceof ClusterClientOptions.Builder cluster) {
+                // This setting and closeStaleConnections matter if the nodes announce host names, as they do with the
+                // Helm chart. A redirection contains an IP address, which Lettuce then mistakes for an unknown node.
+                // Without them, Lettuce would refuse to connect to that address, or close the connection during a call.
                 cluster.validateClusterNodeMembership(false);
                 cluster.topologyRefreshOptions(ClusterTopologyRefreshOptions.builder()
+                    // Look for the master every second. A master that has lost power closes no connection, so Lettuce
+                    // would not notice otherwise.
                     .enablePeriodicRefresh(Duration.ofSeconds(1))
                     .closeStaleConnections(false)
                     .build());
@@ -106,6 +76,9 @@ public class DemoApplication implements WebMvcConfigurer {
 
 @Component
 class RateLimit implements HandlerInterceptor {
+    // Each caller may make 16 requests at once, and after that 30 every 60 seconds. The command is in a script, because
+    // Spring Data cannot read the reply otherwise. A direct connection.execute("CL.THROTTLE", ...) charges the caller
+    // and then throws an exception.
     static final RedisScript<List> THROTTLE =
         RedisScript.of("return redis.call('CL.THROTTLE', KEYS[1], 15, 30, 60)", List.class);
 
@@ -142,12 +115,15 @@ class RateLimit implements HandlerInterceptor {
             if (connectError instanceof DataAccessException e) {
                 throw e;
             }
+            // To count by user, put the user's ID in the key.
             reply = cellserver.execute(THROTTLE, List.of("api:" + caller(request)));
         } catch (DataAccessException e) {
             String reason = e.getMostSpecificCause().toString();
             if (reason.matches("(?s).*(WRONGPASS|NOAUTH|NOPERM|DENIED|can't run this command).*")) {
                 throw e; // a rejected login or a missing permission is not an outage
             }
+            // Alert on this warning, because no limit applies meanwhile. To refuse the request instead, set the status
+            // 503 and return false.
             LoggerFactory.getLogger(RateLimit.class).warn("Rate limit not checked, so the request passes: {}", reason);
             return true;
         }
@@ -169,46 +145,3 @@ class RateLimit implements HandlerInterceptor {
         return InetAddress.getByAddress(address).getHostAddress() + "/64";
     }
 }
-```
-
-Start it with `mvn spring-boot:run`, and send 30 requests. About 16 get 200, and the rest get 429 with `Retry-After`:
-
-    curl -s -o /dev/null -w '%{http_code}\n' 'http://127.0.0.1:8080/?[1-30]'
-
-Behind a proxy, all requests come from the proxy's address. Set `server.forward-headers-strategy=native`, and set
-`server.tomcat.remoteip.internal-proxies` to your proxy's addresses, because the default trusts every private address.
-To count by user, put the user's ID in the key.
-
-The example sends the command in a script, because Spring Data cannot read the reply otherwise. A direct
-`connection.execute("CL.THROTTLE", ...)` charges the caller and then throws an exception.
-
-## Outages and failovers
-
-**If cellserver does not answer within a second, the request passes,** and the application logs a warning. Alert on that
-warning, because no limit applies meanwhile. To refuse such requests instead, set the status 503 and return `false` in
-the `catch` block. The application also starts while cellserver is down.
-
-If cellserver rejects the application's first login, requests fail with 500, so a wrong password cannot turn the limit off.
-
-A planned failover causes no error under steady traffic. After a crash, requests pass unchecked until
-[a replica has taken over](redis-clients.md#what-a-failover-does-to-calls). In both cases, the application relies on the
-settings in the bean `failover`:
-
-- `enablePeriodicRefresh` makes Lettuce look for the master every second. A master that has lost power closes no
-  connection, so Lettuce would not notice otherwise.
-- `validateClusterNodeMembership(false)` and `closeStaleConnections(false)` matter if the nodes announce host names, as
-  they do with the Helm chart. A redirection contains an IP address, which Lettuce then mistakes for an unknown node.
-  Without these settings, Lettuce would refuse to connect to that address, or close the connection during a call.
-
-## Other setups
-
-For a single server or the [standalone port](../operate/high-availability.md), replace `cluster.nodes` with
-`spring.data.redis.host` and `spring.data.redis.port`. On the standalone port, your load balancer
-[must close the connections to a hung node](redis-clients.md#on-the-standalone-port), because Lettuce does not.
-A Kubernetes Service does not either, so on Kubernetes keep cluster mode, and set `cluster.nodes` to `cellserver:6379`.
-
-If the server has no user `app`, remove `spring.data.redis.username`. If it has no `requirepass` either, also remove
-`spring.data.redis.password`.
-
-In Spring Boot 3.5, import `LettuceClientOptionsBuilderCustomizer` from
-`org.springframework.boot.autoconfigure.data.redis`.

@@ -1,26 +1,13 @@
-# Rust
+//! This axum application limits its routes with the stock Redis client, redis-rs. Start it with `cargo run`.
+//!
+//! It uses cluster mode, where a planned failover causes no error. On the standalone port, redis-rs would fail one call
+//! on each connection. The client therefore works only with a cluster. To try it on your laptop, make the server a
+//! cluster of one node:
+//!
+//! ```sh
+//! cellserver --bind 127.0.0.1 --cluster-enabled yes --cluster-nodes 127.0.0.1:6379
+//! ```
 
-This [axum](https://docs.rs/axum) application limits its routes with the stock Redis client, redis-rs. It connects
-to [three nodes](../operate/high-availability.md), and keeps working when their master changes. It uses
-[cluster mode](redis-clients.md#standalone-port-or-cluster-mode), where a planned failover causes no error. On the
-standalone port, redis-rs would fail one call on each connection.
-
-## Limit requests
-
-You need Rust 1.100 or later. Run `cargo new app && cd app`, and put these dependencies into `Cargo.toml`:
-
-```toml
-[dependencies]
-axum = "0.8"
-redis = { version = "1.8", features = ["cluster-async", "tokio-comp"] }
-tokio = { version = "1", features = ["macros", "rt-multi-thread", "sync", "time"] }
-```
-
-The application allows each client address 16 requests at once, and after that 30 every 60 seconds. Save it as
-`src/main.rs`, and list your own nodes, with their ordinary ports, in `nodes`. Create the
-[user `app`](../operate/security.md#permissions) on the nodes, and export its password as `CELLSERVER_PASSWORD`.
-
-```rust
 use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{header::RETRY_AFTER, StatusCode};
 use axum::middleware::{from_fn_with_state, Next};
@@ -29,26 +16,32 @@ use axum::{routing::get, Router};
 use redis::cluster::{ClusterClient, ClusterConfig};
 use redis::cluster_async::ClusterConnection;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
-use std::{error::Error, time::Duration};
+use std::{env, error::Error, time::Duration};
 use tokio::sync::watch;
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let nodes = ["redis://10.0.0.1:6379", "redis://10.0.0.2:6379", "redis://10.0.0.3:6379"];
-    let password = std::env::var("CELLSERVER_PASSWORD").expect("CELLSERVER_PASSWORD must be set");
-    let client = ClusterClient::builder(nodes)
-        .username("app")
-        .password(password)
+    // List the nodes with their ordinary ports, and with commas between them. With the Helm chart, list only
+    // cellserver:6379.
+    let nodes = env::var("CELLSERVER_NODES").unwrap_or("127.0.0.1:6379".into());
+    let mut builder = ClusterClient::builder(nodes.split(',').map(|node| format!("redis://{}", node.trim())))
         .connection_timeout(Duration::from_secs(1))
-        .response_timeout(Duration::from_secs(1)) // for a whole call, with its retries
-        .build()?;
+        .response_timeout(Duration::from_secs(1)); // for a whole call, with its retries
+    if let Ok(user) = env::var("CELLSERVER_USER") {
+        builder = builder.username(user);
+    }
+    if let Ok(password) = env::var("CELLSERVER_PASSWORD") {
+        builder = builder.password(password);
+    }
+    let client = builder.build()?;
     // During an outage, start anyway, and let the check continue in the background.
     let _ = tokio::time::timeout(Duration::from_secs(2), tokio::spawn(check_login(client.clone()))).await;
 
     let app = Router::new()
         .route("/", get(|| async { "hello" }))
         .route_layer(from_fn_with_state(stay_connected(client), limit));
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:8000").await?;
+    let address = env::var("LISTEN_ADDRESS").unwrap_or("127.0.0.1:8000".into());
+    let listener = tokio::net::TcpListener::bind(address).await?;
     axum::serve(listener, app.into_make_service_with_connect_info::<SocketAddr>()).await?;
     Ok(())
 }
@@ -59,12 +52,15 @@ async fn limit(
     request: Request,
     next: Next,
 ) -> Response {
+    // Behind a proxy, all requests come from the proxy's address, so build the key from the authenticated user's ID
+    // instead.
     let key = match peer.ip().to_canonical() {
         IpAddr::V4(ip) => format!("api:{ip}"),
         // An IPv6 client can use any address in its /64.
         IpAddr::V6(ip) => format!("api:{}/64", Ipv6Addr::from_bits(ip.to_bits() >> 64 << 64)),
     };
     let mut connection = cellserver.borrow().clone();
+    // Each caller may make 16 requests at once, and after that 30 every 60 seconds.
     let reply = redis::cmd("CL.THROTTLE")
         .arg(key)
         .arg(&[15, 30, 60])
@@ -80,6 +76,8 @@ async fn limit(
             StatusCode::INTERNAL_SERVER_ERROR.into_response()
         }
         Err(error) => {
+            // Alert on this line, because no limit applies meanwhile. To refuse the request instead, return
+            // StatusCode::SERVICE_UNAVAILABLE.into_response().
             eprintln!("rate limit not checked, so the request passes: {error}");
             next.run(request).await
         }
@@ -97,7 +95,9 @@ async fn check_login(client: ClusterClient) {
     }
 }
 
-// redis-rs does not look for a new master after a timeout, so replace a connection that has gone silent.
+// redis-rs does not look for a new master after a timeout, so replace a connection that has gone silent. A master that
+// hangs or has lost power does not close its connections, so without this function, redis-rs would keep sending every
+// call to that master.
 fn stay_connected(client: ClusterClient) -> watch::Receiver<ClusterConnection> {
     let pending = client.get_pending_async_connection_with_config(ClusterConfig::new());
     let (current, receiver) = watch::channel(pending);
@@ -114,31 +114,3 @@ fn stay_connected(client: ClusterClient) -> watch::Receiver<ClusterConnection> {
     });
     receiver
 }
-```
-
-Start it with `cargo run`, and send 30 requests. About 16 get 200, and the rest get 429 with `Retry-After`:
-
-    curl -s -o /dev/null -w '%{http_code}\n' 'http://127.0.0.1:8000/?[1-30]'
-
-The example's client works only with a cluster. To try it with a [server on your laptop](install.md), make that server a
-cluster of one node, by starting it with `--bind 127.0.0.1 --cluster-enabled yes --cluster-nodes 127.0.0.1:6379`. In the
-code, list only that address, and leave out `username` and `password`.
-
-With the [Helm chart](../operate/kubernetes.md), list only `redis://cellserver:6379` in `nodes`.
-
-Behind a proxy, all requests come from the proxy's address, so build the key from the authenticated user's ID instead.
-
-## Outages and failovers
-
-**If cellserver does not answer within a second, the request passes,** and the application prints the error. Alert on
-that line, because no limit applies meanwhile. To refuse such requests instead, return
-`StatusCode::SERVICE_UNAVAILABLE.into_response()` from the `Err` arm. The application also starts while cellserver is
-down.
-
-If cellserver rejects the application's first login, the application exits, so a wrong password cannot turn the limit off.
-
-A planned failover causes no error. After a crash, requests pass unchecked until
-[a replica has taken over](redis-clients.md#what-a-failover-does-to-calls).
-
-Keep the function `stay_connected`. A master that hangs or has lost power does not close its connections, so without
-that function, redis-rs would keep sending every call to that master.
