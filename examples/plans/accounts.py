@@ -1,18 +1,11 @@
-"""The application's own database, which is the source of truth for who has paid.
+"""The application's own database, which is the source of truth for who has paid."""
 
-As a program, this prints the CSV file for `cellserver sync`.
-"""
-
-import csv
 import hashlib
 import secrets
 import sqlite3
-import sys
-import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from datetime import UTC, datetime
-from typing import Literal
 
 from pydantic import BaseModel, Field
 
@@ -33,7 +26,7 @@ class Subscription(BaseModel):
 
     account: str
     version: int  # rises with each change
-    plan: Literal["pro"]
+    plan: str  # as in policies.conf
     started_at: int = Field(gt=0, lt=MAX_UNIX_TIME)
     ends_at: int | None = Field(None, gt=0, lt=MAX_UNIX_TIME)  # of a trial or the last paid month
 
@@ -103,20 +96,10 @@ def locked_subscription(account: str) -> Iterator[Subscription]:
         yield Subscription(**row)
 
 
-def export() -> None:
-    """Print each subscriber's plan and billing day. An ended subscription has an empty plan."""
-    rows = csv.writer(sys.stdout)
-    rows.writerow(["id", "plan", "cycle"])
+def subscribers() -> list[str]:
     with database() as db:
-        subscriptions = [Subscription(**row) for row in db.execute("SELECT * FROM subscriptions")]
-    for s in subscriptions:
-        has_ended = s.ends_at is not None and s.ends_at <= time.time()
-        rows.writerow([caller_of(s.account), "" if has_ended else s.plan, s.billing_day])
+        return [row["account"] for row in db.execute("SELECT account FROM subscriptions")]
 
 
 def _hash(key: str) -> bytes:
     return hashlib.sha256(key.encode()).digest()
-
-
-if __name__ == "__main__":
-    export()

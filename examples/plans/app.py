@@ -1,29 +1,22 @@
 """An API with a free and a paid plan. docs/how-to/paid-api.md shows how to run it."""
 
 import hmac
-import logging
 import os
 from typing import Annotated
 
-import redis
 from cellserver import Limiter, Policy
 from cellserver.fastapi import rate_limit
 from fastapi import Depends, FastAPI, Header, HTTPException, Path, Request
 from fastapi.responses import PlainTextResponse
 
 import accounts
+import plans
 
 BILLING_SECRET = os.environ.get("BILLING_SECRET", "").encode()
 if not BILLING_SECRET:
     raise RuntimeError("export BILLING_SECRET, with which your billing system signs its webhooks")
 
-# In production, the first URL names the user app, and the second the user support.
-url = os.environ.get("CELLSERVER_URL", "redis://127.0.0.1:6379")
-limiter = Limiter(url)
-admin = redis.Redis.from_url(
-    os.environ.get("CELLSERVER_ADMIN_URL", url), socket_timeout=2, socket_connect_timeout=2
-)
-
+limiter = Limiter(plans.URL)
 accounts.create_tables()
 app = FastAPI(default_response_class=PlainTextResponse)
 
@@ -63,27 +56,6 @@ def billing_webhook(event: accounts.Subscription) -> str:
     if not accounts.exists(event.account):
         raise HTTPException(404, "unknown account")
     accounts.save(event)
-    try:
-        # The lock keeps a slow handler from overwriting what a later one has sent.
-        with accounts.locked_subscription(event.account) as subscription:
-            assign(subscription)
-    except redis.RedisError as error:
-        logging.error("cannot update the plan of %s: %s", event.account, error)
-        raise HTTPException(503, "send this event again") from error
+    if not plans.update(event.account):
+        raise HTTPException(503, "send this event again")
     return "ok\n"
-
-
-def assign(subscription: accounts.Subscription) -> None:
-    """Make cellserver match a subscription. In this order, a payer is never without the plan."""
-    caller, plan = accounts.caller_of(subscription.account), subscription.plan
-    send("CL.ASSIGN", caller, "CYCLE", subscription.billing_day)
-    if subscription.ends_at is None:
-        send("CL.ASSIGN", caller, "PLAN", plan)
-        send("CL.ASSIGN", caller, "PLAN", plan, "EXAT", 1)  # ends a trial or a cancelled plan
-    else:
-        send("CL.ASSIGN", caller, "PLAN", plan, "EXAT", subscription.ends_at)
-        send("CL.UNASSIGN", caller, "PLAN", "LASTING")
-
-
-def send(*words: str | int) -> None:
-    admin.execute_command(*words)  # type: ignore[no-untyped-call]

@@ -12,10 +12,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from servers import LONG, ROOT, tool
+from servers import LONG, ROOT, eventually, tool
 
 PAGE = (ROOT / "docs/how-to/paid-api.md").read_text()
-START_SERVER, START_APP, SIGN_UP, SUBSCRIBE, CANCEL, SYNC = (
+START_SERVER, START_APP, SIGN_UP, SUBSCRIBE, CANCEL, REPAIR = (
     textwrap.dedent(block) for block in re.findall(r"```sh\n(.*?)```", PAGE, re.S)
 )
 DAY = 86400
@@ -30,9 +30,9 @@ class Shop:
             ROOT / "examples/plans", folder, ignore=shutil.ignore_patterns(".*", "*.db")
         )
         # A busy machine must not turn a slow answer into an outage.
-        app = folder / "app.py"
-        code = app.read_text().replace("Limiter(url)", f"Limiter(url, timeout={LONG})")
-        app.write_text(code.replace("timeout=2", f"timeout={LONG}"))
+        for file in folder / "app.py", folder / "plans.py":
+            code = file.read_text().replace("(plans.URL)", f"(plans.URL, timeout={LONG})")
+            file.write_text(code.replace("timeout=2", f"timeout={LONG}"))
         users = (ROOT / "deploy/chart/users.acl").read_text()
         (folder / "users.conf").write_text(re.sub(r"(?m)^user (\w+) on", r"\g<0> >secret", users))
         self.store = self.serve()
@@ -46,7 +46,7 @@ class Shop:
         )
 
     def serve(self, port=None):
-        _, flag, policies = START_SERVER.splitlines()[1].split()
+        flag, policies = START_SERVER.splitlines()[1].split()[1:3]
         users = self.folder / "users.conf"
         return self.processes.server(flag, self.folder / policies, "--include", users, port=port)
 
@@ -70,8 +70,8 @@ class Shop:
     def sign_up(self, name):
         return self.app.request(f"/accounts/{name}", "POST")
 
-    def send(self, account, version, ends_at=None, secret="demo"):
-        options = f"--version {version} --started-at {self.start}"
+    def send(self, account, version, ends_at=None, plan="pro", secret="demo"):
+        options = f"--version {version} --plan {plan} --started-at {self.start}"
         if ends_at:
             options += f" --ends-at {ends_at}"
         command = f"BILLING_SECRET={secret} python send_event.py {account} {options}"
@@ -96,12 +96,12 @@ def shop(processes, tmp_path):
 def test_the_page(shop):
     tool("curl")
     requests = SIGN_UP.splitlines()[1] + "\n"
-    steps = SIGN_UP, SUBSCRIBE + requests, CANCEL, SYNC
-    free, paid, cancelled, synced = shop.paste("echo @\n".join(steps)).split("@\n")
+    steps = SIGN_UP, SUBSCRIBE + requests, CANCEL, REPAIR
+    free, paid, cancelled, repaired = shop.paste("echo @\n".join(steps)).split("@\n")
     assert re.fullmatch(r" *1[0-4] 200\n *[1-5] 429\n", free)  # the bucket refills meanwhile
     assert paid.split() == ["ok", "15", "200"]
     assert "100000/month" in cancelled
-    assert "0 changed, 1 unchanged" in synced
+    assert repaired == "1 of 1 subscriptions sent\n"
     [end] = shop.plans("acme")
     assert end >= shop.start + 30 * DAY
 
@@ -123,7 +123,6 @@ def test_the_latest_event_wins_in_any_order_and_at_once(shop):
     with ThreadPoolExecutor() as threads:
         threads.map(lambda event: shop.send("racing", *event), [subscribed, withdrawn, cancelled])
     assert shop.plans("racing") == [None]
-    assert "0 changed, 5 unchanged" in shop.paste(SYNC)
 
 
 def test_strangers_change_nothing(shop):
@@ -140,13 +139,26 @@ def test_strangers_change_nothing(shop):
     assert [shop.sign_up(f"bot{i}").status for i in range(4)][-1] == 429
 
 
-def test_an_event_during_an_outage_fails_and_is_repaired(shop):
-    for account in "retried", "synced":
+def test_events_during_an_outage_fail_and_are_repaired(shop):
+    end = shop.start + 14 * DAY
+    ends = {"retried": None, "bought": None, "trial": end}
+    for account in ends:
         shop.sign_up(account)
     shop.store.kill()
-    assert shop.send("retried", 1).startswith("503")
-    assert shop.send("synced", 1).startswith("503")
+    for account, ends_at in ends.items():
+        assert shop.send(account, 1, ends_at).startswith("503")
+    assert "0 of 3 subscriptions sent" in shop.paste(f"! {REPAIR}")
     shop.store = shop.serve(shop.store.port)
     assert shop.send("retried", 1) == "ok"
-    assert "1 changed, 1 unchanged" in shop.paste(SYNC)
-    assert shop.plans("retried") == shop.plans("synced") == [None]
+    assert (shop.plans("retried"), shop.plans("bought")) == ([None], [])
+    shop.paste(REPAIR)
+    assert [shop.plans(account) for account in ends] == [[None], [None], [end]]
+
+
+def test_a_new_plan_needs_only_its_line(shop):
+    shop.sign_up("acme")
+    assert shop.send("acme", 1, plan="team").startswith("503")
+    with (shop.folder / "policies.conf").open("a") as policies:
+        policies.write(re.search(r"`(api:team .*?)`", PAGE)[1] + "\n")
+    eventually(lambda: shop.send("acme", 1, plan="team") == "ok")
+    assert "500000/month" in shop.paste("cellserver usage org:acme --policy api")

@@ -26,6 +26,9 @@
 //
 // The verdict on a caller or a key comes from package verdict, as in cellserver usage.
 //
+// To show a plain string, a user needs +getrange, and +pttl for its expiry. The shipped user support has neither,
+// because GETRANGE could read all of an application's strings.
+//
 // The search never scans. It finds a key's algorithm by trying each one, so INFO errorstats counts some
 // WRONGTYPE errors that are no failed decisions.
 //
