@@ -36,6 +36,7 @@ def current_caller(x_api_key: Annotated[str, Header()] = "") -> str:
     raise HTTPException(401, "unknown API key")
 
 
+# The fallback applies only in a process that has never reached cellserver, and knows no limits.
 limited = rate_limit(limiter, Policy("api", fallback="100/1m"), key=Depends(current_caller))
 
 
@@ -56,6 +57,6 @@ def billing_webhook(event: accounts.Subscription) -> str:
     if not accounts.exists(event.account):
         raise HTTPException(404, "unknown account")
     accounts.save(event)
-    if not plans.update(event.account):
-        raise HTTPException(503, "send this event again")
+    if error := plans.update(event.account):
+        raise HTTPException(503, f"send this event again: {error}")
     return "ok\n"

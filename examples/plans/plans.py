@@ -19,16 +19,16 @@ admin = redis.Redis.from_url(
 )
 
 
-def update(account: str) -> bool:
-    """Send an account's stored subscription, and report whether cellserver has taken it."""
+def update(account: str) -> redis.RedisError | None:
+    """Send an account's stored subscription. Return the error if cellserver has not taken it."""
     try:
         # The lock keeps a slow process from overwriting what a later one has sent.
         with accounts.locked_subscription(account) as subscription:
             assign(subscription)
     except redis.RedisError as error:
         logging.error("cannot update the plan of %s: %s", account, error)
-        return False
-    return True
+        return error
+    return None
 
 
 def assign(subscription: accounts.Subscription) -> None:
@@ -48,6 +48,6 @@ def send(*words: str | int) -> None:
 
 
 if __name__ == "__main__":
-    results = [update(account) for account in accounts.subscribers()]
-    print(f"{results.count(True)} of {len(results)} subscriptions sent")
-    sys.exit(0 if all(results) else 1)
+    errors = [update(account) for account in accounts.subscribers()]
+    print(f"{errors.count(None)} of {len(errors)} subscriptions sent")
+    sys.exit(1 if any(errors) else 0)

@@ -155,10 +155,10 @@ def test_events_during_an_outage_fail_and_are_repaired(shop):
     assert [shop.plans(account) for account in ends] == [[None], [None], [end]]
 
 
-def test_a_new_plan_needs_only_its_line(shop):
+def test_a_new_plan_needs_only_its_lines(shop):
     shop.sign_up("acme")
-    assert shop.send("acme", 1, plan="team").startswith("503")
+    assert re.match(r"503 .*unknown plan", shop.send("acme", 1, plan="team"))
     with (shop.folder / "policies.conf").open("a") as policies:
-        policies.write(re.search(r"`(api:team .*?)`", PAGE)[1] + "\n")
+        policies.writelines(f"{line}\n" for line in re.findall(r"`(api:team .*?)`", PAGE))
     eventually(lambda: shop.send("acme", 1, plan="team") == "ok")
     assert "500000/month" in shop.paste("cellserver usage org:acme --policy api")
