@@ -39,9 +39,10 @@ func TestAssignmentsFormat(t *testing.T) {
 func FuzzAssignments(f *testing.F) {
 	f.Add([]byte(storedAssignments[4:]))
 	f.Add([]byte("\x00\xff"))
+	f.Add([]byte(timeWithoutDay))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		all, err := DecodeAssignments(nil, append([]byte(storedAssignments[:4]), body...), 0)
-		if err != nil {
+		if err != nil || len(all) == 0 { // no assignments are stored as no key
 			return
 		}
 		want := fmt.Sprint(all)

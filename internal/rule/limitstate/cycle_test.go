@@ -20,3 +20,12 @@ func TestTimeOfBillingDayIsStoredApart(t *testing.T) {
 		}
 	}
 }
+
+// timeWithoutDay is what release 1.0.0 leaves in a value when it removes a billing day that has a time.
+const timeWithoutDay = "\x00\x01m\x0815T18:30"
+
+func TestTimeWithoutBillingDayIsNoAssignment(t *testing.T) {
+	if got, err := DecodeAssignments(nil, []byte("\xce\x11A\x01"+timeWithoutDay), 0); err != nil || len(got) != 0 {
+		t.Errorf("decoded %v, %v; want no assignment and no error", got, err)
+	}
+}
