@@ -11,14 +11,15 @@ base_commit() {
 }
 
 # changed_folders BASE FOLDER... lists those of the folders that have changed, also without a commit. A file
-# belongs to the innermost folder that contains it, so testdata counts for its package. The examples for stock clients
-# count for the package that tests them.
+# belongs to the innermost folder that contains it, so testdata counts for its package. An example counts for the
+# folder that tests it.
 changed_folders() {
   local file
   { git diff -z --no-renames --name-only "$1" -- && git ls-files -z --others --exclude-standard; } |
     while IFS= read -rd '' file; do
       case $file in
-        examples/spring-boot/* | examples/rust/* | examples/dotnet/* | examples/ruby/* | examples/php/*) file=compat_test/clients/$file ;;
+        examples/plans/*) file=clients/python/$file ;;
+        examples/*/*) file=compat_test/clients/$file ;;
       esac
       file=./$file
       while [[ $file == */* ]]; do
