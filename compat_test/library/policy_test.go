@@ -306,6 +306,8 @@ func TestLimiterPoliciesInAnOutage(t *testing.T) {
 	}
 
 	n.Kill()
+	// The first call can still be written to the dead connection, and its usage would then be dropped. This one has none.
+	wantCheck(t, l, "failed by fail_closed login/tries", "plain", loginPolicy)
 	wantCheck(t, l, "allowed by local api/burst=0 api/quota=97", "plain", apiPolicy)
 	wantCheck(t, l, "over by local api/burst=0 api/quota=97", "plain", apiPolicy)
 	wantCheck(t, l, "allowed by local api/burst=48 api/quota=98", "raised", apiPolicy)
