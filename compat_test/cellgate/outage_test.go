@@ -37,7 +37,8 @@ func TestCellgateChargesCostsOfAnOutage(t *testing.T) {
 	g := harness.StartCellgate(t, "--rules", harness.WriteGateRules(t, budgetRules), "--store", store.URL(), harness.LongStoreTimeout)
 	chargeBudget(g, 100)
 	store.Kill()
-	harness.WaitFor(t, "cellgate notices", func() bool { grpcClient(g).ask("user=other"); return g.Metric("cellgate_store_degraded") > 0 })
+	// These calls cost nothing, because the usage of one that is written to the dead connection would be dropped.
+	harness.WaitFor(t, "cellgate notices", func() bool { chargeBudget(g, 0); return g.Metric("cellgate_store_degraded") > 0 })
 	if status, body := chargeBudget(g, 700); status != http.StatusOK {
 		t.Errorf("within the budget: %d %s", status, body)
 	}
