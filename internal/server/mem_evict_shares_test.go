@@ -99,7 +99,8 @@ func (r *sharesRun) step() {
 	case n < 10:
 		r.grow()
 	case n < 12:
-		r.pass([]time.Duration{11 * time.Minute, 5 * time.Hour, 23*time.Hour + 30*time.Minute, 6 * 24 * time.Hour}[r.random.IntN(4)])
+		// No pause leaves a key on the border of two classes, since a server that has loaded a snapshot can be seconds ahead.
+		r.pass([]time.Duration{11 * time.Minute, 5 * time.Hour, 23*time.Hour + 30*time.Minute, 6*24*time.Hour + time.Minute}[r.random.IntN(4)])
 	case n < 13:
 		r.shrink()
 	case n < 14:
