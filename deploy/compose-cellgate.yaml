@@ -18,7 +18,7 @@ services:
   cellserver:
     <<: *hardened
     build: ..
-    image: cellserver:1.1.0
+    image: cellserver:1.2.0
     pull_policy: never # otherwise Compose first looks for this name on Docker Hub, where it is not ours
     environment: {REDISCLI_AUTH: "${PASSWORD:?the server needs a password}"}
     # The password goes into a file in memory, since ps would show an option. Compose cannot make a
@@ -36,7 +36,7 @@ services:
   cellgate:
     <<: *hardened
     build: {context: .., target: cellgate}
-    image: cellgate:1.1.0
+    image: cellgate:1.2.0
     pull_policy: never
     environment:
       CELLGATE_RULES: /etc/cellgate/rules.yaml

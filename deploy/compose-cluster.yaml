@@ -8,7 +8,7 @@
 # The first up builds the image. After git pull, add --build to build it again.
 name: cellserver-cluster
 x-node: &node
-  image: cellserver:1.1.0
+  image: cellserver:1.2.0
   pull_policy: never # otherwise Compose first looks for this name on Docker Hub, where it is not ours
   environment: {REDISCLI_AUTH: "${PASSWORD:?the nodes need a password}"}
   # The password goes into a file in memory, since ps would show an option. Compose cannot make a

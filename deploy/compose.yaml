@@ -10,7 +10,7 @@ name: cellserver
 services:
   cellserver:
     build: ..
-    image: cellserver:1.1.0
+    image: cellserver:1.2.0
     pull_policy: never # otherwise Compose first looks for this name on Docker Hub, where it is not ours
     environment: {REDISCLI_AUTH: "${PASSWORD:?the server needs a password}"}
     # The password goes into a file in memory, since ps would show an option. Compose cannot make a

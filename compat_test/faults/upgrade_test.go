@@ -108,7 +108,7 @@ func TestSkippedRelease(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	releases := []struct{ commit, name string }{
-		{oldrelease.NamedInProfile, "0.9.0"}, {oldrelease.OlderBus, "0.7.0 or earlier"},
+		{oldrelease.NamedInProfile, "1.0.0"}, {oldrelease.OlderBus, "0.7.0 or earlier"},
 		{oldrelease.NoProfile, "0.8.0"}, {oldrelease.NoGreeting, "0.7.0 or earlier"},
 	}
 	for _, old := range releases[:testenv.Size(2, len(releases))] {
@@ -162,7 +162,12 @@ func testSkippedRelease(t *testing.T, commit, release string) {
 		t.Fatal("the new node is ready, so a rollout would go on")
 	}
 
+	// The node goes back one release at a time until it is accepted. 1.0.0 accepts all earlier ones.
 	install(oldrelease.Server(t, oldrelease.Last), upgraded)
+	if commit != oldrelease.NamedInProfile {
+		eventually(t, "the last release to refuse them too", func() error { return upgraded.reports("INFO health", "old_node") })
+		install(oldrelease.Server(t, oldrelease.NamedInProfile), upgraded)
+	}
 	c.settle()
 	l.verify()
 

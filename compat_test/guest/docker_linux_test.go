@@ -219,12 +219,12 @@ func testComposeCluster(s harness.Shell) {
 	s.Run("docker compose down")
 }
 
-// testComposeUpgrade follows the changelog's step that keeps the volume of 1.0.0, whose project had no name of its own.
+// testComposeUpgrade replaces the last release's container, and keeps its volume.
 func testComposeUpgrade(s harness.Shell) {
 	up, _ := composeUp(s.T, "deploy/compose.yaml")
-	s.Run("cd " + oldClone + "; " + up)
+	s.Run("docker compose -f deploy/compose.yaml down -v; cd " + oldClone + "; " + up) // the volume of the earlier steps has the same name
 	ledger := keepLedger(s.T, "the client", plainCaller(s.T, redis.Options{Password: composePassword}))
-	s.Run("echo COMPOSE_PROJECT_NAME=deploy >>deploy/.env; " + up)
+	s.Run(up)
 	ledger.awaitAnswers(s.T)
-	s.Run("docker exec deploy-cellserver-1 /cellserver --version | grep -F " + version.Number)
+	s.Run("docker exec cellserver-cellserver-1 /cellserver --version | grep -F " + version.Number)
 }

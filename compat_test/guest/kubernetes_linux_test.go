@@ -37,7 +37,6 @@ func TestKubernetes(t *testing.T) { onDebian(t, testKubernetes) }
 func testKubernetes(s harness.Shell) {
 	s.Run(startDocker + "; compat_test/guest/testdata/start-registry")
 	build := forRegistry(inManual(s.T, kubernetesPage, "Installing", 0))
-	s = s.With("DOCKER_BUILDKIT=1") // which the last release needs
 	buildOld := "cd " + oldClone + " && " + strings.ReplaceAll(build, version.Number, "old")
 	s.Run("(" + buildOld + ") & " + build + " && wait $!") // one on each core
 	s.T.Log("the images are pushed")

@@ -151,14 +151,14 @@ func TestWipedMasterUnderSentinel(t *testing.T) {
 	admitsPerKey(t, client, 100, 40)
 }
 
-// newLastRelease starts the last release as a member. Its start brings it back with an empty directory.
-func newLastRelease(t testing.TB, arguments ...string) member {
+// newWithoutOrigins starts a release that records no origin as a member. Its start brings it back with an empty directory.
+func newWithoutOrigins(t testing.TB, arguments ...string) member {
 	port := testenv.FreePort(t)
 	m := member{port: strconv.Itoa(port)}
 	var running *harness.Process
 	m.start = func() {
 		arguments := append([]string{"--bind", "127.0.0.1", "--port", m.port, "--dir", t.TempDir()}, arguments...)
-		running = harness.LaunchCommand(t, testenv.Command(oldrelease.Server(t, oldrelease.Last), arguments...), port)
+		running = harness.LaunchCommand(t, testenv.Command(oldrelease.Server(t, oldrelease.NoOrigins), arguments...), port)
 	}
 	m.kill = func() { running.Kill() }
 	m.start()
@@ -170,7 +170,7 @@ func newLastRelease(t testing.TB, arguments ...string) member {
 func TestWipedMasterOfAnotherKind(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	for name, newMaster := range map[string]func(testing.TB, ...string) member{"Redis": newRedis, "the last release": newLastRelease} {
+	for name, newMaster := range map[string]func(testing.TB, ...string) member{"Redis": newRedis, "an earlier release": newWithoutOrigins} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			master := newMaster(t)

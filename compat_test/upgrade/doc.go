@@ -16,10 +16,15 @@
 //	tickets         open and settled tickets, places, and top-ups with a period
 //	resets          the stored time of a reset, and tickets from before and after it
 //	scripts*        stored scripts, and records that load, drop and flush them
+//	origin-*        a master and its replica, and another server that started empty before them
+//	short           keys with each mark of a short limit, and long keys that expire as soon
+//	billing-times   billing days with a time
+//	notes           the notes on moved usage: a fresh month, the end of a trial, and a lowered burst
+//	killed*         what kill -9 leaves of a server without settings, in its first run and after a restart
 //
 // Beside the files, want.txt has that binary's own answers about their contents. No answer changes
-// before the year 2050. Billing, tickets and resets were written with the store's clock in 2051,
-// so that they can hold a month's counters, top-ups and leases.
+// before the year 2050. Billing, tickets, resets, short and notes were written with the store's clock
+// in 2051, so that they can hold a month's counters, top-ups, leases and keys of an hour.
 //
 // At level all, the tests also take the last release from git's history. Its server replicates with this
 // one, and its Go, Python and Node libraries call this one through the programs in testdata/clients.

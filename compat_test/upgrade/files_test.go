@@ -56,7 +56,9 @@ func TestRewrittenConfig(t *testing.T) {
 			got = append(got, strings.Replace(line, " sanitize-payload", "", 1))
 		}
 		// The files do not set appendonly, so they get today's default.
-		want[slices.Index(want, `appendonly "no"`)] = `appendonly "yes"`
+		if i := slices.Index(want, `appendonly "no"`); i >= 0 {
+			want[i] = `appendonly "yes"`
+		}
 		containsAll(t, got, want) // later versions have more directives
 	})
 }
@@ -111,6 +113,16 @@ func fixture(t *testing.T, release, name string) (dir string, want []string) {
 	text, err := os.ReadFile(filepath.Join(dir, "want.txt"))
 	check(t, err)
 	return dir, strings.Split(strings.TrimSpace(string(text)), "\n")
+}
+
+// storedFiles has the arguments that load either of a fixture's two copies, by the file that is removed for that.
+var storedFiles = map[string]string{"appendonlydir": "--appendonly no", "dump.rdb": "--appendonly yes"}
+
+// startFrom opens a fixture without one of its two copies.
+func startFrom(t *testing.T, dir, unused, args string) *client {
+	t.Helper()
+	check(t, os.RemoveAll(filepath.Join(dir, unused)))
+	return start(t, dir, testenv.FreePort(t), strings.Fields(storedFiles[unused]+" --strict-load yes --shards 3 "+args)...)
 }
 
 func containsAll(t *testing.T, got, want []string) {

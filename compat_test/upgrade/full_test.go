@@ -63,8 +63,8 @@ func (by handover) replace(t *testing.T, from *harness.Process, lastCalls func()
 	return to
 }
 
-// TestUpgradeOfFullServer: the last release has not said which of its keys are long, and some of those
-// are in the last hour of their window. A flood after the upgrade evicts none of them, and gets room.
+// TestUpgradeOfFullServer: under volatile-ttl, the last release has not said which of its keys are long, and some
+// of those are in the last hour of their window. A flood after the upgrade evicts none of them, and gets room.
 func TestUpgradeOfFullServer(t *testing.T) {
 	eachHandover(t, func(t *testing.T, by handover, old, current string) {
 		p := by.start(t, old, t.TempDir(), "--maxmemory", "1gb", "--maxmemory-policy", "volatile-ttl")

@@ -51,8 +51,7 @@ func testPoliciesOfOldMaster(t *testing.T, binary string) {
 	c.checkPolicies()
 }
 
-// Each release learns the other's digest in its own way, and waits half a minute before it reports a
-// difference. A master of 1.0.0 has no digest in its profile, so only it notices, and not its replica.
+// Each release learns the other's digest from its profile, and waits half a minute before it reports a difference.
 func TestPoliciesDifferAcrossReleases(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
@@ -67,7 +66,7 @@ func TestPoliciesDifferAcrossReleases(t *testing.T) {
 	oldReplica.do("REPLICAOF", "127.0.0.1", master.port)
 	oldNode, node := startPair(policyArgs + " --cluster-enabled yes")
 	node.do("CLUSTER", "MEET", "127.0.0.1", oldNode.port)
-	for _, c := range []*client{oldMaster, oldReplica, master, oldNode, node} {
+	for _, c := range []*client{oldMaster, replica, oldReplica, master, oldNode, node} {
 		c.await("policy_differing_nodes:1", "INFO", "policies")
 	}
 }

@@ -44,6 +44,12 @@ func hasRevisions() bool { return hasResets() && *releaseFlag != "5b619c79" }
 // hasScripts reports whether the binary stores scripts.
 func hasScripts() bool { return hasRevisions() && *releaseFlag != "4c0dd91f" }
 
+// hasOrigins reports whether the binary has origins, marks of short keys, billing times, notes on moved usage,
+// and an AOF by default.
+func hasOrigins() bool {
+	return hasScripts() && *releaseFlag != "cf119655" && *releaseFlag != "61873ffc"
+}
+
 // TestRecord has a release's binary write its fixtures. It refuses to replace existing ones.
 func TestRecord(t *testing.T) {
 	check(t, os.Mkdir(filepath.Join("testdata", *releaseFlag), 0o755))
@@ -96,6 +102,76 @@ func TestRecord(t *testing.T) {
 		t.Run("scripts", recordScripts)
 		t.Run("flushed", recordFlushedScripts)
 	}
+	if hasOrigins() {
+		t.Run("origins", recordOrigins)
+		t.Run("short", recordShortKeys)
+		t.Run("billing times", func(t *testing.T) {
+			recordChanges(t, "billing-times", billingTimeCommands, (*client).checkBillingTimes)
+		})
+		t.Run("notes", func(t *testing.T) { recordChanges(t, "notes", noteCommands, (*client).checkNotes) })
+		t.Run("killed", recordKilled)
+	}
+}
+
+// recordOrigins has a master with its replica, and a server that has started empty before both.
+func recordOrigins(t *testing.T) {
+	const args = "--appendonly yes --appendfsync always"
+	other := startRelease(t, "origin-other", args)
+	other.script("SET other 1")
+	master := startRelease(t, "origin-master", args)
+	master.fill("copied")
+	replica := startRelease(t, "origin-replica", args+" --replicaof 127.0.0.1 "+master.port)
+	replica.await("master_link_status:up", "INFO")
+	replica.await("aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0", "INFO")
+	master.script("SET streamed 1", "WAIT 1 0")
+	replica.do("SAVE")
+	write(t, "origin-replica", "want.txt", replica.databases()...)
+	replica.interrupt()
+	master.await("connected_slaves:0", "INFO") // so that its snapshot has all that the replica has
+	for name, c := range map[string]*client{"origin-other": other, "origin-master": master} {
+		c.do("SAVE")
+		write(t, name, "want.txt", c.databases()...)
+	}
+}
+
+// recordShortKeys stores each mark in a snapshot, in an AOF's base and in its increment. The windows of the
+// long keys end with those of the short ones, at midnight.
+func recordShortKeys(t *testing.T) {
+	setClockTo(t, fixtureDir(t, "short"), billingTime.Add(11*time.Hour))
+	c := startRelease(t, "short", "--appendonly yes --appendfsync always")
+	c.spendLevels(map[string]string{"short": "WINDOW 100 3600", "short-log": "LOG 100 3600", "long": "WINDOW 100 86400"})
+	write(t, "short", "want.txt", c.keys(0)...)
+}
+
+// recordChanges has the release give its answers from its own snapshot, so that the fixture keeps none of them.
+func recordChanges(t *testing.T, name string, commands []string, verify func(*client)) {
+	dir := setClock(t, fixtureDir(t, name))
+	recordCallers(t, name, changeFile, func(c *client) { c.script(commands...) }, func(*client) {
+		verify(startBinary(t, oldrelease.Server(t, *releaseFlag), withSnapshotOf(t, dir), testClockArgs))
+	})
+}
+
+// recordKilled kills a server that has no settings: one in its first run, and one that has an older snapshot from a restart.
+func recordKilled(t *testing.T) {
+	run := func(name string, end os.Signal, fill func(*client)) {
+		port := testenv.FreePort(t)
+		cmd := testenv.Command(oldrelease.Server(t, *releaseFlag), "--port", strconv.Itoa(port))
+		cmd.Dir, cmd.Stderr = fixtureDir(t, name), os.Stderr
+		check(t, cmd.Start())
+		c := connect(t, port)
+		fill(c)
+		write(t, name, "want.txt", c.databases()...)
+		check(t, cmd.Process.Signal(end))
+		if err := cmd.Wait(); end != os.Kill {
+			check(t, err)
+		}
+	}
+	run("killed", os.Kill, func(c *client) { c.fill("first") })
+	run("killed-after-restart", os.Interrupt, func(c *client) { c.fill("first") })
+	run("killed-after-restart", os.Kill, func(c *client) {
+		c.script("DEL first:0", "SELECT 2", "FLUSHDB")
+		c.fill("second")
+	})
 }
 
 // recordScripts has scripts in an AOF's base, and loads and drops in its increment. It takes 16 MB of
@@ -141,10 +217,16 @@ func saveScripts(c *client, name string) {
 
 // recordLevels stores each eviction level in a snapshot, in an AOF's base and in its increment.
 func recordLevels(t *testing.T) {
-	c := startRelease(t, "levels", "--appendonly yes --appendfsync always")
+	c := startRelease(t, "levels", "--appendonly yes --appendfsync always --maxmemory-policy volatile-ttl")
+	c.spendLevels(map[string]string{"window": "WINDOW 100 " + year2200, "sliding": "SLIDING 100 " + eightyYears})
+	write(t, "levels", "want.txt", c.keys(0)...)
+}
+
+// spendLevels gives each limit a key of each level, before and after a rewrite, and takes a snapshot.
+func (c *client) spendLevels(limits map[string]string) {
 	spend := func(part string) {
 		for spent := range levelBySpent {
-			for kind, limit := range map[string]string{"window": "WINDOW 100 " + year2200, "sliding": "SLIDING 100 " + eightyYears} {
+			for kind, limit := range limits {
 				c.script(fmt.Sprintf("CL.THROTTLE %s-%s:%s %s %[3]s", kind, part, spent, limit))
 			}
 		}
@@ -153,7 +235,6 @@ func recordLevels(t *testing.T) {
 	c.rewriteAOF()
 	spend("increment")
 	c.do("SAVE")
-	write(t, "levels", "want.txt", c.keys(0)...)
 }
 
 func recordPolicies(t *testing.T) {

@@ -43,9 +43,11 @@ func TestRestoredRDB(t *testing.T) {
 // TestRestoredPolicies decides on a replica of the server that got the keys.
 func TestRestoredPolicies(t *testing.T) {
 	t.Parallel()
-	for name, verify := range map[string]func(*client){
-		"policies": (*client).checkPolicies, "billing": (*client).checkBilling, "tickets": (*client).checkTickets,
-		"resets": (*client).checkResets,
+	for name, verify := range map[string]func(c *client, release string){
+		"policies": func(c *client, _ string) { c.checkPolicies() },
+		"billing":  func(c *client, _ string) { c.checkBilling() },
+		"resets":   func(c *client, _ string) { c.checkResets() },
+		"tickets":  (*client).checkTicketsOf,
 	} {
 		eachRelease(t, name, func(t *testing.T, release string) {
 			dir, _ := fixture(t, release, name)
@@ -61,7 +63,7 @@ func TestRestoredPolicies(t *testing.T) {
 			master.await("state=online", "INFO")
 			master.restore(dir)
 			c.do("REPLICAOF", "NO", "ONE")
-			verify(c)
+			verify(c, release)
 		})
 	}
 }

@@ -58,8 +58,8 @@ func TestSyncOfATimeToTheLastRelease(t *testing.T) {
 	t.Parallel()
 	old := startBinary(t, oldrelease.Server(t, oldrelease.Last), dirWithPolicies(t, monthPolicy), policyArgs)
 	var out strings.Builder
-	err := syncTo(old, &out, &out).Run(strings.NewReader("id,plan,cycle\na,pro,1768501807\nb,pro,15\n"))
-	if err == nil || !strings.Contains(out.String(), `"a" was refused: a billing day with a time needs release 1.1.0`) {
-		t.Errorf("got %v and %s, want an error that names the release", err, &out)
+	if err := syncTo(old, &out, &out).Run(strings.NewReader("id,plan,cycle\na,pro,1768501807\n")); err != nil {
+		t.Fatalf("%v: %s", err, &out)
 	}
+	old.wantBillingDay("a", "15T18:30:07@UTC")
 }

@@ -32,8 +32,21 @@ var ticketCommands = []string{
 	"CL.ASSIGN topped EXTRA tokens month 500", "CL.RESERVE t 86400000 topped tokens 1400",
 }
 
-// checkTickets goes on with what ticketCommands have begun on an earlier release.
-func (c *client) checkTickets() {
+// lastToBeginAnew is 1.0.0, the last release in which a change of rule began a new count.
+const lastToBeginAnew = "61873ffc"
+
+// checkTicketsOf goes on with what ticketCommands have begun in a release's fixture.
+func (c *client) checkTicketsOf(release string) {
+	c.t.Helper()
+	if _, err := os.Stat(filepath.Join("testdata", release, "notes")); err == nil { // it has moved usage
+		c.checkCarried()
+	} else {
+		c.checkBegunAnew()
+	}
+}
+
+// checkBegunAnew goes on with what ticketCommands have begun on a release that began a new count at each change.
+func (c *client) checkBegunAnew() {
 	c.t.Helper()
 	c.checkSettling()
 	// A top-up knows its period, and what an earlier period has had of it.
@@ -44,7 +57,7 @@ func (c *client) checkTickets() {
 	c.wantCheck("moved", "tokens 1", "allowed, 1398 of 1400/month:15")
 }
 
-// checkCarried goes on with what ticketCommands have begun on this release, which has moved the usage at each change.
+// checkCarried goes on with what ticketCommands have begun on a release that has moved the usage at each change.
 func (c *client) checkCarried() {
 	c.t.Helper()
 	c.checkSettling()
@@ -101,7 +114,7 @@ func TestStoredTickets(t *testing.T) {
 			dir, want := fixture(t, release, "tickets")
 			c := start(t, dir, testenv.FreePort(t), strings.Fields(policyArgs+" --shards 3 "+args)...)
 			compare(t, c.policyKeys(), want)
-			c.checkTickets()
+			c.checkTicketsOf(release)
 		}
 	})
 }
@@ -126,18 +139,14 @@ func TestTicketsAcrossReleases(t *testing.T) {
 		replica.await("master_link_status:up", "INFO")
 		master.script(ticketCommands...)
 		replica.takeOver(master)
-		if oldLeads {
-			replica.checkTickets()
-		} else {
-			replica.checkCarried()
-		}
+		replica.checkCarried()
 	}
 }
 
 // TestCountThatBeganAnew goes on changing the limit of a caller whom 1.0.0 has given a new count and left the old counter.
 func TestCountThatBeganAnew(t *testing.T) {
 	t.Parallel()
-	dir, _ := fixture(t, oldrelease.Last, "tickets")
+	dir, _ := fixture(t, lastToBeginAnew, "tickets")
 	c := start(t, dir, testenv.FreePort(t), strings.Fields(policyArgs)...)
 	c.wantCheck("moved", "tokens 5", "allowed, 1295 of 1300/month:15")
 	c.script("CL.ASSIGN moved CYCLE 10")

@@ -2,7 +2,7 @@
 # Turn things off with false or "", as described here. Some versions of Helm ignore null.
 
 # The image that the Dockerfile builds. Give its whole name, or a map with any of registry, repository, tag, digest
-# and pullPolicy. global.imageRegistry replaces the registry of a map. The default, cellserver:1.1.0, is never pulled
+# and pullPolicy. global.imageRegistry replaces the registry of a map. The default, cellserver:1.2.0, is never pulled
 # unless pullPolicy says so. It works only if you have loaded it onto the machines, as with kind or minikube.
 image: null
 imagePullSecrets: [] # in addition to global.imagePullSecrets

@@ -14,7 +14,7 @@ from ._limiter import Limiter
 from ._reservation import Reservation
 from ._rule import Rule
 
-__version__ = "1.1.0"
+__version__ = "1.2.0"
 
 __all__ = [
     "EXPOSE_HEADERS",
