@@ -25,7 +25,7 @@ func newImpasse(cause, firstRemedy string, a Advice) Impasse {
 	return i
 }
 
-// String returns the line for the server log. The cellserver status of 1.0.0 takes that line apart.
+// String returns the line for the server log.
 func (i Impasse) String() string { return strings.TrimSuffix(i.Cause+". "+i.Remedy+" "+i.Command, " ") }
 
 // outages returns the two fields of a Briefing.

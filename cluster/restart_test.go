@@ -67,10 +67,9 @@ func TestRestartScenarios(t *testing.T) {
 			t.Errorf("%s: the master is %q, want %q", name, master, row.master)
 		}
 		if isLoss := strings.HasPrefix(name, "lost") && master == ""; isLoss {
-			// The status of 1.0.0 looks for these words in the line.
 			b := w.Brief(topology, idA, 3*lease, lease)
 			if len(b.Impasses) != 1 || !slices.Equal(b.Outages, []string{b.Impasses[0].String()}) ||
-				strings.Contains(b.Impasses[0].Cause, ". ") || !strings.HasPrefix(b.Impasses[0].Remedy, "Start all its replicas. ") {
+				!strings.HasPrefix(b.Impasses[0].Remedy, "Start all its replicas. ") {
 				t.Errorf("%s: the briefing has %q and %+v, want one impasse that asks for the replicas", name, b.Outages, b.Impasses)
 			}
 		}

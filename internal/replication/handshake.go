@@ -102,8 +102,7 @@ func isGreeting(reply string) bool {
 	return false
 }
 
-// These begin the errors of a handshake with a master that could be reached. The cellserver status of 1.0.0
-// looks for their words.
+// These begin the errors of a handshake with a master that could be reached.
 var (
 	ErrPassword = errors.New("the master refuses the password")
 	ErrAnswer   = errors.New("the master answers") // with something that a replica cannot go on from

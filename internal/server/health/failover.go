@@ -135,7 +135,7 @@ func (r *Report) checkSuccessor(state *State, peers []peer) {
 		p.Text = "has only replicas with replica-priority 0 or cluster-replica-no-failover, so none would take over."
 		p.Remedy, p.Page = "Undo that on at least one, in its file and with CONFIG SET.", "docs/operate/cluster.md#when-a-master-fails"
 	case state.Failover == ByCluster && len(peers) == 1:
-		p.Text, p.Remedy = problem.OnlyTwoNodes, "Add a third node."
+		p.Text, p.Remedy = "is one of only two nodes, which are too few to agree on a failover.", "Add a third node."
 		p.AllowsRestart = true // a master that is stopped hands over while it still votes
 	case needy >= 0:
 		p.Text = fmt.Sprintf("has too few replicas for a failover: %s would need %s, and answer NOREPLICAS.",

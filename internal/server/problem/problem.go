@@ -27,9 +27,6 @@ const (
 	LinkOther    = "other"
 )
 
-// OnlyTwoNodes is the text of one no_failover problem. Release 1.0.0 lacks AllowsRestart, and goes by these words.
-const OnlyTwoNodes = "is one of only two nodes, which are too few to agree on a failover."
-
 // Summaries has the kinds that a server finds by itself, each in words that follow a node's name. They
 // are for those who have not logged in, and so name no client, user or key.
 var Summaries = map[string]string{

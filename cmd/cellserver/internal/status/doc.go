@@ -5,5 +5,5 @@
 //
 // INFO health has the causes that a server knows, its errors of the last minute, and how it differs from
 // other nodes. For some problems it has only the kind, so this package finds and words those from the fields of
-// INFO. A Redis, as during a migration, lacks that section. A cellserver before 1.0.0 is reported as unreadable.
+// INFO. A Redis, as during a migration, lacks that section. A cellserver before the last release is reported as unreadable.
 package status

@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/cellserver/cellserver/internal/policy/describe"
@@ -36,10 +35,9 @@ func checkMemory(n *node) *problem {
 	return p
 }
 
-// refusesNewKeys also goes by the counter, since a server whose keys expire has room for moments. Release 1.0.0 has
-// neither field, and is not ready instead.
+// refusesNewKeys also goes by the counter, since a server whose keys expire has room for moments.
 func (n *node) refusesNewKeys() bool {
-	return n.info["refuses_new_keys"] == "1" || n.growth("oom_calls") > 0 || slices.ContainsFunc(n.info.List("not_ready"), isOfMemory)
+	return n.info["refuses_new_keys"] == "1" || n.growth("oom_calls") > 0
 }
 
 func (n *node) isNearMaxMemory() bool {

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -28,7 +27,6 @@ func ownProblems(n *node) (found []*problem) {
 		if json.Unmarshal([]byte(encoded), p) != nil {
 			p = &problem{Kind: "unreadable", Text: "reports a problem in an unknown form.", Remedy: "Read its INFO health."}
 		}
-		p.AllowsRestart = p.AllowsRestart || allowsRestartByText(p.Text)
 		found = append(found, p)
 	}
 	return found
@@ -101,8 +99,7 @@ func checkLink(n *node) *problem {
 	if n.info["master_sync_in_progress"] == "1" {
 		return &problem{Kind: "resync", Text: "is still copying its master's keys.", Remedy: "Wait, and stop no other node meanwhile."}
 	}
-	text := n.info["master_link_error"]
-	cause := cmp.Or(n.info["master_link_cause"], linkCauseByText(text))
+	text, cause := n.info["master_link_error"], n.info["master_link_cause"]
 	p := &problem{Kind: "link_down", Text: withCause("does not follow its master "+n.info.Master(), text),
 		Remedy: "Check that the master runs, and that this node can reach it."}
 	switch {
@@ -123,11 +120,10 @@ func hasCode(reason, code string) bool {
 	return slices.Contains(strings.FieldsFunc(reason, func(r rune) bool { return !unicode.IsLetter(r) }), code)
 }
 
-func isOfLogin(reason string) bool  { return hasCode(reason, "WRONGPASS") || hasCode(reason, "NOAUTH") }
-func isOfMemory(reason string) bool { return hasCode(reason, "OOM") }
+func isOfLogin(reason string) bool { return hasCode(reason, "WRONGPASS") || hasCode(reason, "NOAUTH") }
 
 func checkReady(n *node) *problem {
-	reasons := strings.Join(slices.DeleteFunc(n.info.List("not_ready"), isOfMemory), "; ")
+	reasons := strings.Join(n.info.List("not_ready"), "; ")
 	switch {
 	case n.info["loading"] == "1":
 		return &problem{Kind: "loading", Text: "is still loading its data.", Remedy: "Wait until it is done.", Page: "docs/operate/persistence.md#startup"}

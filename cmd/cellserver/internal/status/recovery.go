@@ -41,9 +41,6 @@ func (n *node) impasses() (found []cluster.Impasse) {
 		}
 		found = append(found, i)
 	}
-	if found == nil { // the node, or its leader, may be of 1.0.0
-		return impassesByText(n.info.List("outage"))
-	}
 	return found
 }
 
