@@ -107,17 +107,15 @@ func testRollingUpgrade(t *testing.T, old string, oldLeads bool) {
 func TestSkippedRelease(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	releases := []struct{ commit, name string }{
-		{oldrelease.NamedInProfile, "1.0.0"}, {oldrelease.OlderBus, "0.7.0 or earlier"},
-		{oldrelease.NoProfile, "0.8.0"}, {oldrelease.NoGreeting, "0.7.0 or earlier"},
-	}
-	for _, old := range releases[:testenv.Size(2, len(releases))] {
-		t.Run(old.commit, func(t *testing.T) { testSkippedRelease(t, old.commit, old.name) })
+	commits := []string{oldrelease.Unnamed, oldrelease.OlderBus, oldrelease.NoGreeting}
+	for _, commit := range commits[:testenv.Size(2, len(commits))] {
+		t.Run(commit, func(t *testing.T) { testSkippedRelease(t, commit) })
 	}
 }
 
-func testSkippedRelease(t *testing.T, commit, release string) {
+func testSkippedRelease(t *testing.T, commit string) {
 	t.Parallel()
+	const release = "1.0.0 or earlier"
 	c := newCluster(t, settings{shards: 1, replicas: 2, appendfsync: "everysec"})
 	for _, n := range c.nodes {
 		n.binary, n.config = oldrelease.Server(t, commit), append(n.config, "cluster-node-timeout 2000")
@@ -164,9 +162,9 @@ func testSkippedRelease(t *testing.T, commit, release string) {
 
 	// The node goes back one release at a time until it is accepted. 1.0.0 accepts all earlier ones.
 	install(oldrelease.Server(t, oldrelease.Last), upgraded)
-	if commit != oldrelease.NamedInProfile {
+	if commit != oldrelease.Unnamed {
 		eventually(t, "the last release to refuse them too", func() error { return upgraded.reports("INFO health", "old_node") })
-		install(oldrelease.Server(t, oldrelease.NamedInProfile), upgraded)
+		install(oldrelease.Server(t, oldrelease.Unnamed), upgraded)
 	}
 	c.settle()
 	l.verify()

@@ -50,7 +50,6 @@ type request struct {
 	Index     uint64    `json:",omitempty"` // with Yield: first learn the map with this index
 
 	Profile string `json:",omitempty"` // this is mine: what is yours?
-	Digest  string `json:",omitempty"` // the same for the policies alone. Only 1.0.0 asks that
 
 	Relayed bool
 }
@@ -97,7 +96,6 @@ type answer struct {
 	Recovery *recovery      `json:",omitempty"` // to Hello from an earlier generation
 	Nodes    []cluster.Node `json:",omitempty"` // to Addresses and Health
 	Survivor *survivor      `json:",omitempty"` // to Survey
-	Digest   string         `json:",omitempty"` // to Digest
 	Profile  string         `json:",omitempty"` // to Profile
 
 	Health   *cluster.Report   `json:",omitempty"` // to Health

@@ -55,15 +55,6 @@ func (c *knownConn) identify(node, process string) (stale []*knownConn) {
 	return stale
 }
 
-// othersTo returns the other connections to a process.
-func (c *knownConn) othersTo(process string) []*knownConn {
-	c.in.mu.Lock()
-	defer c.in.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(c.in.open), func(other *knownConn) bool {
-		return other == c || process == "" || other.process != process
-	})
-}
-
 // list returns those whose node is known.
 func (s *connections) list() (open []Connection) {
 	s.mu.Lock()

@@ -41,10 +41,7 @@ func (m *Member) openChecked(ctx context.Context, at *cluster.Node) (*link, *gre
 		return nil, nil, err
 	}
 	if err = cmp.Or(m.checkReached(at, a), a.err()); err == nil {
-		err = m.askRelease(ctx, l, a.From)
-	}
-	if err == nil {
-		err = cmp.Or(m.checkRelease(l.Conn.(*knownConn), a.From), l.SetDeadline(time.Time{}))
+		err = l.SetDeadline(time.Time{})
 	}
 	if err != nil {
 		_ = l.Close()

@@ -46,7 +46,7 @@ func localHost(conn net.Conn) string {
 }
 
 // handshake connects to an address and exchanges greetings with whoever answers there. The caller
-// checks the answer, whose From is never nil. The error is an OldNode if the peer is known to be one.
+// checks the answer, whose From is never nil. The error is an OldNode if the peer is one.
 func (m *Member) handshake(ctx context.Context, at *cluster.Node) (*link, *answer, error) {
 	conn, err := m.open(ctx, at)
 	if err != nil {
@@ -56,7 +56,7 @@ func (m *Member) handshake(ctx context.Context, at *cluster.Node) (*link, *answe
 	a, err := l.ask(ctx, &request{Hello: true, From: m.greeting(conn, at.ID)})
 	if err == nil {
 		a.From = cmp.Or(a.From, &greeting{Node: cluster.Node{ID: a.ID, Host: at.Host, Port: at.Port}})
-		err = m.checkRelease(conn, a.From)
+		err = m.checkRelease(a.From)
 	}
 	if err != nil {
 		_ = l.Close()

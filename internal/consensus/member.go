@@ -42,8 +42,6 @@ type Options struct {
 	Release func()
 	// TakeIn stores keys. It goes by the latest map.
 	TakeIn func(cargo *Cargo) error
-	// Digest, if set, returns the digest of this server's policies. A node of 1.0.0 asks for it.
-	Digest func() string
 	// HearProfile and Profile, if both are set, take another node's profile and return this one's: see
 	// ExchangeProfiles.
 	HearProfile func(from *cluster.Node, profile string)

@@ -15,7 +15,7 @@ func Open(o Options) (*Member, error) {
 	m := &Member{options: o, turn: make(chan struct{}, 1), messages: make(chan *Message, maxUnsentMessages)}
 	m.addressChanged, m.masterResumed = make(chan struct{}, 1), make(chan struct{}, 1)
 	m.process, m.book.nodes = rand.Text(), make(map[string][]cluster.Node)
-	m.releases.told, m.releases.refused = make(map[string]toldRelease), make(map[string]OldNode)
+	m.releases.refused = make(map[string]OldNode)
 	m.ctx, m.end = context.WithCancel(context.Background())
 	known, err := load(o.Disk, o.Path)
 	if err != nil {

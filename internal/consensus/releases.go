@@ -2,8 +2,6 @@ package consensus
 
 import (
 	"cmp"
-	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net"
@@ -17,16 +15,14 @@ import (
 
 // This file refuses nodes that are older than the last release. Both ends of a connection check, and a
 // refused node is told why.
-//
-// A greeting names its release only after 1.0.0, and those of 0.8.0, 0.9.0 and 1.0.0 are the same. Such a
-// node tells its release in its profile, but only to the nodes in its map. So it is asked whenever this
-// node dials it, and is accepted until it has told. This node thus gets no lease and no keys from an older
-// member of its cluster. An older node that joins, or that dials first, is cut off a moment later.
+
+// unnamedRelease stands for that of a node whose greeting names none.
+const unnamedRelease = "1.0.0 or earlier"
 
 // An OldNode is one that this node refuses.
 type OldNode struct {
 	Name    string // its address, if that is known
-	Release string // such as "0.9.0" or "0.7.0 or earlier"
+	Release string // such as "1.1.0", or unnamedRelease
 
 	id        string
 	refusedAt time.Duration // by bootTime
@@ -45,67 +41,15 @@ func (n OldNode) Error() string {
 // refusalLasts is how long a node counts as refused. One that runs is dialed more often, for its profile.
 const refusalLasts = 15 * time.Second
 
-// releases is what a member knows of other nodes' releases, by node ID.
+// releases has the nodes that a member has refused, by ID.
 type releases struct {
 	mu      sync.Mutex
-	told    map[string]toldRelease
 	refused map[string]OldNode
 }
 
-// A toldRelease is that of a process whose greeting names none.
-type toldRelease struct{ process, release string }
-
-// of returns a peer's release, or "" if it has not told.
-func (r *releases) of(peer *greeting) string {
-	switch {
-	case peer.Release != "":
-		return peer.Release
-	case peer.Version < busVersion:
-		return "0.7.0 or earlier"
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if told := r.told[peer.Node.ID]; told.process == peer.Process {
-		return told.release
-	}
-	return ""
-}
-
-func (r *releases) tell(peer *greeting, release string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.told[peer.Node.ID] = toldRelease{peer.Process, release}
-}
-
-// readProfile notes the release in a peer's profile, unless it is known.
-func (r *releases) readProfile(peer *greeting, profile string) {
-	var read struct{ Version string }
-	if profile != "" && r.of(peer) == "" && json.Unmarshal([]byte(profile), &read) == nil {
-		r.tell(peer, read.Version)
-	}
-}
-
-// askRelease asks a node of this cluster for its release, unless that is known.
-func (m *Member) askRelease(ctx context.Context, l *link, peer *greeting) error {
-	if m.releases.of(peer) != "" {
-		return nil
-	}
-	a, err := l.ask(ctx, &request{Profile: "?"}) // it answers any text, and keeps none that is no JSON
-	switch {
-	case err != nil:
-		return err
-	case a.Refused != "":
-		m.releases.tell(peer, "0.8.0") // the only release with this bus version and without profiles
-	default:
-		m.releases.readProfile(peer, a.Profile)
-	}
-	return nil
-}
-
-// checkRelease returns an OldNode if the peer at the other end of conn is known to be one. It then closes
-// the other connections that the peer has got before that was known.
-func (m *Member) checkRelease(conn *knownConn, peer *greeting) error {
-	release, id := m.releases.of(peer), peer.Node.ID
+// checkRelease returns an OldNode if the peer is one.
+func (m *Member) checkRelease(peer *greeting) error {
+	release, id := cmp.Or(peer.Release, unnamedRelease), peer.Node.ID
 	if !version.IsTooOld(release) {
 		m.releases.accept(id)
 		return nil
@@ -116,9 +60,6 @@ func (m *Member) checkRelease(conn *knownConn, peer *greeting) error {
 	}
 	if isNews := m.releases.refuse(old); isNews {
 		m.options.Log(old.Error())
-		for _, other := range conn.othersTo(peer.Process) {
-			_ = other.Close()
-		}
 	}
 	return old
 }

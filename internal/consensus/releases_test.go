@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -12,34 +11,13 @@ import (
 	"github.com/cellserver/cellserver/internal/version"
 )
 
-// A disguise makes a member state another release.
-type disguise struct {
-	greeting string // in place of its Version and Release
-	profile  string // the release in its profile
+const ownGreeting = `"Version":4,"Release":"` + version.Number + `"`
+
+// openAs opens a member whose greeting has another Version and Release.
+func (n *network) openAs(letter, greeting string) *Member {
+	n.greetings.Store(portOf(letter), greeting)
+	return n.open(letter)
 }
-
-const (
-	ownGreeting     = `"Version":4,"Release":"` + version.Number + `"`
-	unnamedGreeting = `"Version":4`
-)
-
-func profileOf(release string) string { return fmt.Sprintf(`{"Version":%q}`, release) }
-
-// openAs opens a member in a disguise. It has no profile until hasProfile returns true.
-func (n *network) openAs(letter string, d disguise, hasProfile func() bool) *Member {
-	n.greetings.Store(portOf(letter), d.greeting)
-	return n.openWith(letter, func(o *Options) {
-		o.HearProfile = func(*cluster.Node, string) {}
-		o.Profile = func() string {
-			if !hasProfile() {
-				return ""
-			}
-			return profileOf(d.profile)
-		}
-	})
-}
-
-func always() bool { return true }
 
 func (n *network) countLogged(text string) int {
 	n.mu.Lock()
@@ -52,15 +30,12 @@ func refusalOf(node, release string) string { return OldNode{Name: node, Release
 // TestNodeAmongOtherReleases restarts c in a cluster whose other nodes have another release.
 func TestNodeAmongOtherReleases(t *testing.T) {
 	t.Parallel()
-	for name, row := range map[string]struct {
-		disguise
-		refusedAs string
-	}{
-		"an older bus":        {disguise{`"Version":3`, ""}, "0.7.0 or earlier"},
-		"older by profile":    {disguise{unnamedGreeting, "0.9.0"}, "0.9.0"},
-		"older by greeting":   {disguise{`"Version":4,"Release":"0.10.0"`, version.Number}, "0.10.0"},
-		"the last by profile": {disguise{unnamedGreeting, version.Previous}, ""},
-		"a later one":         {disguise{`"Version":4,"Release":"100.0.0"`, ""}, ""},
+	for name, row := range map[string]struct{ greeting, refusedAs string }{
+		"an older bus":     {`"Version":3`, "1.0.0 or earlier"},
+		"no name":          {`"Version":4`, "1.0.0 or earlier"},
+		"an older release": {`"Version":4,"Release":"0.10.0"`, "0.10.0"},
+		"the last release": {`"Version":4,"Release":"` + version.Previous + `"`, ""},
+		"a later one":      {`"Version":4,"Release":"100.0.0"`, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inFakeTime(t, func(t *testing.T) {
@@ -69,7 +44,7 @@ func TestNodeAmongOtherReleases(t *testing.T) {
 				for _, letter := range []string{"a", "b", "c"} {
 					n.stop(letter)
 				}
-				a, c := n.openAs("a", row.disguise, always), n.open("c")
+				a, c := n.openAs("a", row.greeting), n.open("c")
 				if row.refusedAs == "" {
 					awaitLeases(t, a, c)
 					return
@@ -106,36 +81,34 @@ func TestNodeAmongOtherReleases(t *testing.T) {
 	}
 }
 
-// A node that has not told its release yet is accepted, and loses its connections once it does.
-func TestOldNodeThatTellsLate(t *testing.T) {
+// The others go on without an old node, and report it only while it runs.
+func TestOldNodeThatReturns(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		n := newNetwork(t)
 		members := n.startVoters("abc", 3)
 		n.stop("c")
-		var hasProfile atomic.Bool
-		c := n.openAs("c", disguise{unnamedGreeting, "0.9.0"}, hasProfile.Load)
-		awaitLeases(t, c)
-
-		hasProfile.Store(true)
-		c.ExchangeProfiles(profileOf("0.9.0"), time.Second)
-		await(t, "c has lost its lease", func() bool { return !c.MayDecide() })
+		c := n.openAs("c", `"Version":4`)
 		awaitLeases(t, members[:2]...)
 		change(t, members[0], addSlots("a", 0, 0))
 		time.Sleep(testPatience)
-		if known, _ := c.Map(); len(known.Slots(idOf("a"))) > 0 {
-			t.Error("c still gets the Raft log")
+		if known, _ := c.Map(); len(known.Slots(idOf("a"))) > 0 || c.HasHadLease() {
+			t.Error("c has got the Raft log or a lease")
+		}
+		reports := func() int { return len(members[0].OldNodes()) + len(members[1].OldNodes()) }
+		if reports() == 0 {
+			t.Error("nobody reports c")
 		}
 
 		n.stop("c")
-		await(t, "the stopped node is no longer reported", func() bool { return len(members[0].OldNodes())+len(members[1].OldNodes()) == 0 })
+		await(t, "the stopped node is no longer reported", func() bool { return reports() == 0 })
 	})
 }
 
 func TestOldNodeCannotJoin(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		n := newNetwork(t)
-		a, b := n.open("a"), n.openAs("b", disguise{`"Version":3`, ""}, always)
-		want := "ERR " + refusalOf("hb:2", "0.7.0 or earlier")
+		a, b := n.open("a"), n.openAs("b", `"Version":3`)
+		want := "ERR " + refusalOf("hb:2", "1.0.0 or earlier")
 		for what, err := range map[string]error{"a meets b": a.Meet("hb", 2), "b meets a": b.Meet("ha", 1)} {
 			if fmt.Sprint(err) != want {
 				t.Errorf("%s: got %v, want %q", what, err, want)
@@ -157,27 +130,8 @@ func TestNodeWithoutGreeting(t *testing.T) {
 		}
 		fmt.Fprintf(conn, "%c%s", firstByte, idOf("b"))
 		a, err := newLink(conn).ask(t.Context(), &request{Message: &Message{}})
-		if want := "ERR " + refusalOf("hb:2", "0.7.0 or earlier"); err != nil || a.Refused != want || len(n.heard) > 0 {
+		if want := "ERR " + refusalOf("hb:2", "1.0.0 or earlier"); err != nil || a.Refused != want || len(n.heard) > 0 {
 			t.Errorf("a message gets %+v, %v and is delivered %d times, want only %q", a, err, len(n.heard), want)
-		}
-	})
-}
-
-// Release 0.8.0 greets like 1.0.0, and refuses the request for a profile.
-func TestNodeWithoutProfiles(t *testing.T) {
-	inFakeTime(t, func(t *testing.T) {
-		a, peer := newNetwork(t).open("a"), &greeting{Version: busVersion, Node: addressOf("b"), Process: "first"}
-		near, far := net.Pipe()
-		go func() {
-			if _, err := newLink(far).receive(); err == nil {
-				_ = newLink(far).reply(&answer{Refused: "ERR This node does not know what it is asked"})
-			}
-		}()
-		if err := a.askRelease(t.Context(), newLink(near), peer); err != nil || a.releases.of(peer) != "0.8.0" {
-			t.Errorf("got the release %q and %v, want 0.8.0", a.releases.of(peer), err)
-		}
-		if peer.Process = "second"; a.releases.of(peer) != "" {
-			t.Errorf("after a restart, the node still counts as %q", a.releases.of(peer))
 		}
 	})
 }

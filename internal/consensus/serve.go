@@ -45,8 +45,7 @@ func (m *Member) serveRequests(conn *knownConn, peer *greeting) (handTo *group) 
 			return nil
 		}
 		peer = cmp.Or(q.From, peer)
-		m.releases.readProfile(peer, q.Profile)
-		tooOld := m.checkRelease(conn, peer)
+		tooOld := m.checkRelease(peer)
 		a := &answer{}
 		switch {
 		case tooOld != nil:
@@ -64,10 +63,6 @@ func (m *Member) serveRequests(conn *knownConn, peer *greeting) (handTo *group) 
 			}
 		case q.Hello && (peer.Expects == "" || m.accepts(peer)):
 			a = m.answerHello(conn, peer, q)
-		case q.Digest != "" && m.accepts(peer):
-			if m.options.Digest != nil {
-				a.Digest = m.options.Digest()
-			}
 		case q.Profile != "" && m.accepts(peer):
 			if m.hearProfile(peer.Node.ID, q.Profile) {
 				a.Profile = m.options.Profile()

@@ -49,7 +49,6 @@ func (s *Server) joinCluster(c *Config) (err error) {
 		Carry:       s.carry,
 		Release:     s.release,
 		TakeIn:      s.takeIn,
-		Digest:      s.policies.Drift.Own,
 		HearProfile: s.hearNodeProfile,
 		Profile:     s.health.Profile,
 		Writing:     s.beginRaftWrite,

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/replication"
 	"github.com/cellserver/cellserver/internal/server/peer"
 )
 
@@ -60,8 +59,7 @@ func (f *Follower) askProfile(k *Link, own string) (string, error) {
 	if self.Address != "" {
 		words = append(words, "ip-address", self.Address)
 	}
-	// A master of 1.0.0 counts a difference only by the separate digest. The last capability gets the reply.
-	words = append(words, "capa", replication.DigestPrefix+self.Digest, "capa", ProfilePrefix+own)
+	words = append(words, "capa", ProfilePrefix+own)
 	reply, err := peer.Exchange(conn, in, words...)
 	return strings.TrimPrefix(reply, "+"+ProfilePrefix), err
 }

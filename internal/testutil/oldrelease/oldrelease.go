@@ -16,12 +16,11 @@ const Last = "ac0cc0e3"
 // NoOrigins is 1.0.0, the last release whose keys have no origin.
 const NoOrigins = "61873ffc"
 
-// These releases are too old for a cluster of today's nodes, which recognize each in another way.
+// These releases are too old for a cluster of today's nodes, and each greets them in another way.
 const (
-	NamedInProfile = "61873ffc" // 1.0.0
-	NoProfile      = "4c0dd91f" // 0.8.0
-	OlderBus       = "5b619c79" // 0.7.0
-	NoGreeting     = "09dd83c"  // 0.2.0
+	Unnamed    = "61873ffc" // 1.0.0
+	OlderBus   = "5b619c79" // 0.7.0
+	NoGreeting = "09dd83c"  // 0.2.0
 )
 
 // Source returns a folder with the files of a commit. All tests of a package share it.
