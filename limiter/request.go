@@ -295,7 +295,7 @@ func (r *request) deadline() time.Duration { return r.start + r.timeout }
 // startCall queues a call on which the decision depends, and fits the request's timeout to ctx.
 func (r *request) startCall(ctx context.Context, call *store.Call) {
 	if r.waits && len(r.policies) > 0 {
-		call.Args, call.OptionalWord = append(call.Args, "NOBAN"), true
+		call.Args = append(call.Args, "NOBAN")
 	}
 	r.timeout = r.timeoutWithin(ctx, r.timeout)
 	if r.timeout > r.config.Timeout {

@@ -295,21 +295,3 @@ func TestSettleAfterCloseReportsAPolicysDifference(t *testing.T) {
 		}
 	})
 }
-
-func TestWaitingReservationOnAStoreWithoutNoBan(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newTicketStore()
-		l, r := f.limiter(t, Config{})
-		f.intercept = func(addr string, args []string) string {
-			if args[len(args)-1] == "NOBAN" {
-				return "-ERR each caller needs a limit and a quantity"
-			}
-			return f.answerTriples(addr, args)
-		}
-		reservation := l.ReserveWait(t.Context(), "alice", Policy{Name: "api"})
-		defer reservation.Settle()
-		if reservation.Source != SourceStore || r.logged("rejects") != 0 {
-			t.Errorf("got %s, and the log %s", summary(reservation.Decision), &r.log)
-		}
-	})
-}

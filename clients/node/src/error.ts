@@ -100,12 +100,6 @@ export function rejectsArguments(error: StoreError): boolean {
   return error.code === 'ERR' || error.code === 'CROSSSLOT'
 }
 
-/** Reports whether the last word of a command may have caused the error. A server that lacks NOBAN can take it for a key. */
-export function mayLackNoban(args: unknown[], error: StoreError): boolean {
-  const rejectsKey = error instanceof Rejection && error.code === 'NOPERM' && !lacksCommand(error)
-  return args.at(-1) === 'NOBAN' && (rejectsKey || rejectsArguments(error))
-}
-
 /** Reports whether a check or a charge has named a policy that limits requests in flight. */
 export function needsReserve(error: StoreError): boolean {
   return error instanceof Rejection && error.message.includes(' limits requests in flight')

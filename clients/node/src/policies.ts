@@ -9,7 +9,6 @@ import { keyOf, policyIdentity } from './key.js'
 import type { Kind, OnFailure, Waiting } from './kind.js'
 import { type FailureMode, isPolicy, type Item, type LimitItem, type PolicyItem } from './limits.js'
 import { type Counter, statusOf } from './local.js'
-import { sendToPolicy } from './noban.js'
 import type { Delivery } from './outbox.js'
 import type { Parts } from './parts.js'
 import { localKey, Plans, type PolicyLimit, type Terms } from './plans.js'
@@ -61,8 +60,9 @@ export class Policies implements Kind<PolicyItem> {
   ): Promise<Decision> {
     const args = [policyIdentity((items[0] as PolicyItem).id)]
     for (const { argument, cost } of items) args.push(argument, `${cost}`)
+    if (waiting) args.push('NOBAN') // it tries until it passes, so its refusals must start no ban
     try {
-      const reply = await sendToPolicy(store, { command: 'cl.check', args, timeoutMs, signal: waiting?.signal }, waiting)
+      const reply = await store.send({ command: 'cl.check', args, timeoutMs, signal: waiting?.signal })
       return this.read(id, items, reply as Reply, false)
     } catch (error) {
       return onFailure(id, items, error as StoreError, timeoutMs, waiting)

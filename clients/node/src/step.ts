@@ -6,7 +6,6 @@ import type { Decision } from './decision.js'
 import { ErrorReply, lacksCommand, needsReserve, needsReserveError, NoRoom, Rejection, StoreError, Unanswered } from './error.js'
 import type { Waiting } from './kind.js'
 import { isPolicy, type Item } from './limits.js'
-import { sendToPolicy } from './noban.js'
 import type { Parts } from './parts.js'
 import { type Reply, shortestLease } from './policies.js'
 import { newTicket, Renewal, RESERVATION_TTL_MS } from './renewal.js'
@@ -163,8 +162,8 @@ export class Step {
 
   #send(store: Store, command: Command, key: string | Buffer | undefined): Promise<Reply> {
     const { timeoutMs, waiting } = this.#call
-    const request = { ...command, key, timeoutMs, signal: waiting?.signal }
-    return (this.#items.some(isPolicy) ? sendToPolicy(store, request, waiting) : store.send(request)) as Promise<Reply>
+    const args = waiting && this.#items.some(isPolicy) ? [...command.args, 'NOBAN'] : command.args
+    return store.send({ ...command, args, key, timeoutMs, signal: waiting?.signal }) as Promise<Reply>
   }
 
   #answered(state: State, decision: Decision): Decision {

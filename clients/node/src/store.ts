@@ -2,7 +2,7 @@ import { isIP } from 'node:net'
 import { checkServerIdentity, type ConnectionOptions } from 'node:tls'
 import { Connection, type Request } from './connection.js'
 import { waitAtMost } from './deadline.js'
-import { closedError, Interrupted, mayLackNoban, NotRun, rejectedPolicy, StoreError, Unreachable } from './error.js'
+import { closedError, Interrupted, NotRun, rejectedPolicy, StoreError, Unreachable } from './error.js'
 import type { Log } from './log.js'
 import { LoginState } from './login.js'
 import { performance, sleep } from './timers.js'
@@ -155,9 +155,9 @@ export class Store {
     try {
       return await this.send({ ...request, asking: false, atMostOnce: true })
     } catch (cause) {
-      // An unknown policy or word has failed the first write too, and the call must go on without it.
+      // An unknown policy has failed the first write too, and the call must go on without it.
       const error = cause as StoreError
-      throw rejectedPolicy(error) || mayLackNoban(request.args, error) ? error : first.withCause(error)
+      throw rejectedPolicy(error) ? error : first.withCause(error)
     }
   }
 

@@ -9,10 +9,8 @@ from contextlib import closing
 import pytest
 from proxy import Proxy
 from servers import LONG, eventually
-from test_stores import scripted as scripted
 
-from cellserver import Limit, Limiter, Policy, Refused, _alarm, _node, _place_line, _place_lines
-from cellserver._resp import encode
+from cellserver import Limit, Limiter, Policy, Refused, _alarm, _place_line, _place_lines
 
 ONE = Policy("streams", fallback="1 concurrent")
 
@@ -197,23 +195,3 @@ def test_waiting_starts_no_ban(limiter, wait, others):
             wait(limiter, "login", *others)
         assert (caught.value.decision.blocked, caught.value.decision.error) == (False, None)
     assert [limiter.check("a", "login").blocked for _ in range(2)] == [False, True]
-
-
-@WAITS
-@OTHERS
-def test_a_server_without_noban_decides_a_wait(limiter, server, monkeypatch, wait, others):
-    # A word that this server does not know either gets the error of an older one.
-    monkeypatch.setattr(_node, "encode", lambda words: encode(words).replace(b"NOBAN", b"OTHER"))
-    assert wait(limiter, "login", *others).error is None
-    assert server.used("a", "login") == 1
-
-
-@pytest.mark.parametrize("error", [b"CROSSSLOT Keys in request", b"NOPERM no access to a key"])
-def test_a_server_that_takes_noban_for_a_key_decides_a_wait(scripted, error):
-    def answer(words):
-        if words[0] == b"HELLO":
-            return encode(("mode", "standalone"))
-        return b"-%b\r\n" % error if words[-1] == b"NOBAN" else b"*4\r\n:0\r\n:0\r\n:-1\r\n*0\r\n"
-
-    with Limiter(f"redis://127.0.0.1:{scripted(answer).port}", timeout=LONG) as limiter:
-        assert reserve_briefly(limiter, "login").error is None

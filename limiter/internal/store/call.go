@@ -63,9 +63,6 @@ type Call struct {
 	// Optional says that the caller can do without the command if the server does not know it.
 	Optional bool
 
-	// OptionalWord says that the last word of Args is left out for a server that does not take it.
-	OptionalWord bool
-
 	// Policy says that the reply is like that of CL.CHECK, which has Limits.
 	Policy bool
 
@@ -109,7 +106,7 @@ func (c *Call) Release() {
 		clear(c.Args)
 		c.Args, c.Keep, c.Admission, c.Optional = c.Args[:0], false, AsProbe, false
 		c.Policy, c.asking, c.unanswered, c.node = false, false, false, nil
-		c.Triples, c.errorReply, c.lost, c.attempts, c.OptionalWord = 0, false, false, 0, false
+		c.Triples, c.errorReply, c.lost, c.attempts = 0, false, false, 0
 		c.client.calls.Put(c)
 	}
 }
@@ -186,12 +183,6 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 		err := errorAt(c.node.addr, c.err)
 		reply, isReply := c.err.(ReplyError)
 		c.unanswered, c.errorReply = !isReply && !c.unwritten, isReply
-		if c.OptionalWord && reply.mayBeAboutLastWord() {
-			c.report(nil)
-			c.Args, c.OptionalWord, c.asking = c.Args[:len(c.Args)-1], false, false
-			c.Start()
-			continue
-		}
 		if (c.Triples > 0 || c.Args[0] == "CL.PSCHEDULE") && forbidden(err) {
 			c.report(nil)
 			return nil, fmt.Errorf("%w: the user may not run %s (%w)", ErrUnsupported, c.Args[0], err)

@@ -40,12 +40,6 @@ func (e ReplyError) isFailure() bool {
 	return true
 }
 
-// mayBeAboutLastWord reports whether the reply is one that a server gives which takes a last word that it
-// does not know for a further policy or caller.
-func (e ReplyError) mayBeAboutLastWord() bool {
-	return strings.HasPrefix(string(e), "ERR each ") || e.code() == "CROSSSLOT" || e.code() == "NOPERM"
-}
-
 // translate turns an error of rueidis into one of ours. The original is not wrapped: a timeout in
 // dialing must not be taken for the end of the caller's context.
 func translate(err error) error { return errors.New(err.Error()) }

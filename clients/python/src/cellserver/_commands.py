@@ -48,15 +48,6 @@ def lacks_command(outcome: Any) -> bool:
     return _is_rejected(outcome, "unknown command") or _is_rejected(outcome, "permissions to run")
 
 
-def rejects_arguments(outcome: Any) -> bool:
-    """Report whether the server has the command, and finds fault with its words but no policy.
-
-    That includes CROSSSLOT and NOPERM, since a server may take a word that it lacks for a key.
-    """
-    other_cause = lacks_command(outcome) or rejected_policy(outcome) is not None
-    return isinstance(outcome, Rejected) and not other_cause
-
-
 def crosses_slots(outcome: Any) -> bool:
     return _is_rejected(outcome, ": CROSSSLOT")
 

@@ -14,7 +14,6 @@ from ._commands import (
     needs_reserve,
     read,
     rejected_policy,
-    rejects_arguments,
 )
 from ._decision import Decision, Status
 from ._errors import StoreError, concurrent_error, store_error
@@ -97,16 +96,13 @@ class Engine:
         Such a call expects to be refused, so it must start no ban.
         """
         no_ban = deadline is not None and any(isinstance(t, PolicyTriple) for t in triples)
-        while True:
-            call = Call((*words, "NOBAN") if no_ban else words, triples[0].caller)
-            if deadline is not None:
-                call.grace = self.grace(deadline)
-            if self.store:
-                self.store.submit(call)
-                yield call
-            if not (no_ban and rejects_arguments(call.outcome)):
-                return call
-            no_ban = False  # the server does not know the word
+        call = Call((*words, "NOBAN") if no_ban else words, triples[0].caller)
+        if deadline is not None:
+            call.grace = self.grace(deadline)
+        if self.store:
+            self.store.submit(call)
+            yield call
+        return call
 
     def conclude(
         self,
