@@ -12,8 +12,8 @@ import (
 //
 //	DEL cellserver:rev cellserver:rev:5f3a9c01:12:34567
 //
-// which is harmless to Redis and earlier releases, for the reasons given at offsetKey. Release 0.8.0
-// cannot parse a revision from outside the cluster, so an RDB file has that in a second field, auxAlone.
+// which is harmless to Redis and earlier releases, for the reasons given at offsetKey. Releases up to 1.1.0
+// wrote a revision from outside the cluster into a second field, auxAlone, which comes later and so wins.
 const (
 	auxRevision = "cellserver-revision"
 	auxAlone    = "cellserver-alone"

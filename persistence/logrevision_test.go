@@ -1,6 +1,7 @@
 package persistence
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -49,6 +50,28 @@ func TestRevisionWithoutChange(t *testing.T) {
 		isWritten := strings.HasSuffix(s.file(name), "*3\r\n$3\r\nDEL\r\n$14\r\ncellserver:rev\r\n$22\r\ncellserver:rev:abc:7:9\r\n")
 		if _, loaded := s.reload(); isWritten == isFull || loaded.Revision != s.log.SavedRevision() {
 			t.Errorf("full %t: loads %v, saved %v, from %q", isFull, loaded.Revision, s.log.SavedRevision(), s.file(name))
+		}
+	}
+}
+
+// A snapshot has the changes outside the cluster too: in its one field, or in the second one of earlier releases.
+func TestRevisionInSnapshot(t *testing.T) {
+	want := revision.Parse("abc:7:9+8")
+	for _, hasSecondField := range []bool{false, true} {
+		var file bytes.Buffer
+		header := RDBHeader{Revision: want}
+		if hasSecondField {
+			header.Revision = want.InCluster()
+		}
+		w := NewRDBWriter(&file, header)
+		if hasSecondField {
+			w.aux("cellserver-alone", want.String())
+		}
+		if err := w.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if r, _ := readMetadata(&file); r.found.Revision != want || want.Alone != 8 {
+			t.Errorf("with a second field %t: got %v, want %v", hasSecondField, r.found.Revision, want)
 		}
 	}
 }

@@ -97,10 +97,7 @@ func NewRDBWriter(out io.Writer, header RDBHeader) *RDBWriter {
 		w.aux(auxAOF, header.AOF.text())
 	}
 	if !header.Revision.IsZero() {
-		w.aux(auxRevision, header.Revision.InCluster().String())
-	}
-	if header.Revision.Alone > 0 {
-		w.aux(auxAlone, header.Revision.String())
+		w.aux(auxRevision, header.Revision.String())
 	}
 	w.origin(header.Origin)
 	w.aux("aof-base", strconv.FormatInt(aofBase, 10))
