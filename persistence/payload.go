@@ -129,7 +129,7 @@ func ParseStringPayload(payload []byte, maxBytes int) (value []byte, err error) 
 }
 
 // IsNotTATReply reports whether another server has refused RESTORE because it keeps only TATs. Such a reply has
-// no code of its own, in 1.0.0 either, so only its text can tell. A client library may have removed its "ERR".
+// no code of its own, so only its text can tell. A client library may have removed its "ERR".
 func IsNotTATReply(reply string) bool {
 	return strings.HasPrefix(strings.TrimPrefix(reply, "ERR "), "the value is not a TAT")
 }

@@ -27,8 +27,7 @@ func TestCellserverConf(t *testing.T) {
 	for i := range directives {
 		d := &directives[i]
 		documented := c.Given(d.name)
-		isNewValue := d.value == VolatileShort             // with which the last release could not open the file
-		if d.givenMatters || d.usual != "" || isNewValue { // commented out
+		if d.givenMatters || d.usual != "" { // commented out
 			documented = !documented && strings.Contains(string(content), "\n#"+d.name+" "+d.get(&defaults)+"\n")
 		}
 		if effective := d.field != nil && !d.hidden; documented != effective {

@@ -73,9 +73,3 @@ func cutDay(cycle string) (day int, timeAndZone string) {
 	day, _ = strconv.Atoi(strings.TrimSuffix(cycle, timeAndZone))
 	return day, timeAndZone
 }
-
-// hasTime reports whether a cycle has a time of day.
-func hasTime(cycle string) bool {
-	beginning, _, _ := strings.Cut(cycle, "@")
-	return strings.Contains(beginning, "T")
-}

@@ -194,8 +194,6 @@ func (r *run) send() error {
 			accepted++
 		case general(err) != nil:
 			return general(err)
-		case c.kind == cycleColumn && hasTime(c.to) && strings.Contains(err.Error(), "want a day"):
-			r.refuse(c.customer, "a billing day with a time needs release 1.1.0 of the server: upgrade it, and sync again")
 		default:
 			r.refuse(c.customer, c.kind+": "+err.Error())
 		}

@@ -14,7 +14,7 @@ export function setUser(credentials) {
 // How an error ends if the server, or another node, has not answered the console in time.
 const timeout = /(read|write|dial) .*i\/o timeout$/;
 
-// MISCONF has one code for a change that was refused and one that was made but not saved, also from a node of 1.0.0.
+// MISCONF has one code for a change that was refused and one that was made but not saved.
 // So only these words of the server can tell them apart.
 const inEffect = "The change is in effect";
 
