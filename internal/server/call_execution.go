@@ -37,8 +37,9 @@ type routing struct {
 // nothing had happened: see busyPass.
 type execution struct {
 	now            int64            // the store's clock at the start of the pass, Unix ns; it stands still for a script
-	client         *conn            // the client whose command or script is running, except for calls of a batch
+	client         *conn            // whose turn it is, or whose script is running; nil: nobody's, as for the calls of a batch
 	refusing       bool             // in a busyPass, where no shard may be used
+	interrupted    *conn            // in a busyPass: the client of the execution that it has put aside
 	isJudgedWhole  bool             // the command is of a transaction or a script, for all of which room is judged at once
 	hasChanged     bool             // the command, transaction or script has made a change: see call_changes.go
 	unweighedBytes int              // that scripts may have added since the last look at the memory in use: see fillsMemory

@@ -359,11 +359,11 @@ func judgeBusy(l *loop, _ *conn, cmd *operation, words [][]byte, by way) error {
 	switch {
 	case !l.refusing:
 		return nil
-	case !l.server.busy.Load():
+	case !l.server.busy.isOn():
 		return errWait // the script has just ended, and the shard is on its way back
 	case !cmd.Has(command.AllowBusy):
 		return argv.ReplyError(errBusy)
-	case by == asQueued:
+	case by == asQueued && l.looks == nil: // on a slot that moves, even a refusal needs a look at the keys
 		return nil
 	case cmd.Keys.Step > 0:
 		return argv.ReplyError(errBusy)

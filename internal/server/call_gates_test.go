@@ -106,13 +106,18 @@ var closedGates = []struct {
 	}, [ways]string{asGiven: errLoading.Error(), asQueued: errLoading.Error()}},
 	{"busy", "TTL k", func(l *loop, _ *conn) error {
 		l.refusing = true
-		l.server.busy.Store(true)
+		l.server.busy.begin()
 		return nil
 	}, [ways]string{asGiven: errBusy, asQueued: errBusy}},
 	{"busy", "TTL k", func(l *loop, _ *conn) error {
 		l.refusing = true // and the script has just ended
 		return nil
 	}, [ways]string{asGiven: errWait.Error(), asQueued: errWait.Error()}},
+	{"busy", "WATCH k", func(l *loop, _ *conn) error {
+		l.refusing, l.looks = true, new(cluster.Request) // on a slot that moves
+		l.server.busy.begin()
+		return nil
+	}, [ways]string{asGiven: errBusy, asQueued: errBusy}},
 	{"monitor", "TTL k", func(_ *loop, c *conn) error {
 		c.monitoring = true
 		return nil

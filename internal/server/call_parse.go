@@ -261,7 +261,7 @@ func (l *loop) addKeyed(b *batch, c *conn, cmd *operation, words [][]byte, key e
 // runOverShards executes a command as one step over the shards of its keys, of which there are usually several.
 func (l *loop) runOverShards(c *conn, cmd *operation, words [][]byte) {
 	l.bookedTo = l.server.clock.Uptime()
-	l.client, l.ranStep = c, true
+	l.ranStep = true
 	c.noteDecision()
 	l.answer(c, func(w *resp.Writer) {
 		l.exclusively(l.shardsOf(cmd, words), func() { l.carryOut(&c.session, cmd, words, w) })
@@ -276,7 +276,6 @@ func (l *loop) runLocal(c *conn, cmd *operation, words [][]byte) {
 	} else {
 		l.bookedTo = l.server.clock.Uptime()
 	}
-	l.client = c
 	if l.looks != nil {
 		l.runLooking(c, cmd, words)
 		return

@@ -59,7 +59,10 @@ func (l *loop) runScripts(b *batch) {
 func (l *loop) runBatched(b *batch, script *batchedScript) (goesOn bool) {
 	e := &b.entries[script.entry]
 	c := e.conn
-	if l.ownWords = false; c.life != alive || !l.admit(b, c, script.words, false, true) {
+	l.client, l.ownWords = c, false
+	hasRun := c.life == alive && l.admit(b, c, script.words, false, true)
+	l.client = nil
+	if !hasRun {
 		return false
 	}
 	e.rest = e.rest[script.bytes:]

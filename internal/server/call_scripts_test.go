@@ -70,6 +70,7 @@ func TestBatchedScriptMeetsWhatOthersDid(t *testing.T) {
 func TestEachScriptOfBatchHasItsTime(t *testing.T) {
 	s := newStage(t)
 	c, _ := s.join()
+	s.client = c
 	s.exclusively(s.server.shards.All(), func() {
 		first := s.shard.Engine().Now()
 		s.bookedTo += time.Second

@@ -145,6 +145,7 @@ func TestTurnGoesOnAfterTransaction(t *testing.T) {
 	for queued, ends := range map[string]bool{"EXPIRE k 60": false, "MSET a 1 b 1": false, "EVAL return 0": false, "KEYS *": true, "KEYS *\r\nEVAL return 0": true} {
 		s.say(c, "MULTI\r\n"+queued+"\r\n")
 		s.rest()
+		s.client = c
 		s.admit(newBatch(1), c, wordsOf("EXEC"), false, false)
 		c.flush()
 		if s.ranSlow != ends {

@@ -96,7 +96,7 @@ func (r *scriptRun) Yield() (ran time.Duration) {
 		return now - r.began
 	}
 	r.isBusy = true
-	l.server.busy.Store(true)
+	l.server.busy.begin()
 	l.busyPass(0)
 	l.bookedTo = l.server.clock.Uptime()
 	r.yieldAt = l.bookedTo + busyEvery
@@ -215,7 +215,7 @@ func (l *loop) runScript(c *conn, program *script.Program, keys, args [][]byte, 
 		run.writer.Buf = nil
 	}
 	if run.isBusy {
-		l.server.busy.Store(false)
+		l.server.endBusyPeriod()
 	}
 	if owes {
 		time.AfterFunc(process.GiveBackDelay, l.server.scripts.GiveBack)

@@ -110,7 +110,7 @@ func TestBusy(t *testing.T) {
 		}
 		c := dial(t, s)
 		c.send(encode("EVAL", "while true do end", "0") + encode("PING"))
-		eventually(t, "a script runs for long", s.busy.Load)
+		eventually(t, "a script runs for long", s.busy.isOn)
 		fresh := dial(t, s)
 		for i, other := range append(others, fresh) {
 			for _, step := range []struct{ send, want string }{
@@ -160,7 +160,7 @@ func TestScriptThatWroteIsNotKilled(t *testing.T) {
 	s := startServer(t, func(c *Config) { c.BusyReplyThresholdMillis = 20 })
 	c, other := dial(t, s), dial(t, s)
 	c.send(encode("EVAL", "redis.call('cl.throttle', 'k', 1, 1, 60) local n = 0 for i = 1, 3e6 do n = n + 1 end return 1", "0"))
-	eventually(t, "a script runs for long", s.busy.Load)
+	eventually(t, "a script runs for long", s.busy.isOn)
 	if got := other.run("SCRIPT KILL"); !strings.HasPrefix(got, "-UNKILLABLE") {
 		t.Error(got)
 	}
@@ -179,7 +179,7 @@ func TestEndDuringScript(t *testing.T) {
 		})
 		c := dial(t, s)
 		c.send(encode("EVAL", "while true do end", "0"))
-		eventually(t, "a script runs for long", s.busy.Load)
+		eventually(t, "a script runs for long", s.busy.isOn)
 		restart(t, s)
 	})
 }
@@ -314,7 +314,7 @@ func TestStrangersWhileBusy(t *testing.T) {
 		dialogue{{"AUTH secret", "OK"}, {"ACL SETUSER u on nopass +@all -script -shutdown ~*", "OK"}}.run(t, admin)
 		c.expect("AUTH secret", "OK")
 		c.send(encode("EVAL", "while true do end", "0"))
-		eventually(t, "a script runs for long", s.busy.Load)
+		eventually(t, "a script runs for long", s.busy.isOn)
 		for range 4 { // on all loops
 			stranger, user := dial(t, s), dial(t, s)
 			for _, command := range []string{"PING", "SCRIPT KILL", "SHUTDOWN NOSAVE", "MULTI", "WATCH k", "CL.THROTTLE k 15 30 60"} {

@@ -28,6 +28,10 @@ func (l *loop) close(c *conn) {
 	if c.life == closed {
 		return
 	}
+	if c.isInterrupted() {
+		l.closeLater(c)
+		return
+	}
 	c.socket.Closing()
 	l.forget(c)
 	if c.awaitsEnd {

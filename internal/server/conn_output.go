@@ -83,11 +83,11 @@ func (c *conn) push(data []byte) {
 	}
 }
 
-// flushPushed writes what was pushed, unless it will be written anyway: after the connection's batch, or once the peer has read
-// what it was sent before.
+// flushPushed writes what was pushed, unless it will be written anyway: after the connection's batch or turn, or once the peer has
+// read what it was sent before.
 func (c *conn) flushPushed() {
 	switch {
-	case c.batch != nil:
+	case c.batch != nil || c.isInterrupted():
 	case c.stalled():
 		c.setAside(0)
 	default:
@@ -100,8 +100,11 @@ const flushedAtOnce = 64
 
 // flushPushed writes to the connections whose pushed output has waited longest.
 func (l *loop) flushPushed() {
-	for range min(l.pushed.len(), flushedAtOnce) {
-		c := l.pushed.pop()
+	for range flushedAtOnce {
+		c, found := l.pushed.pop()
+		if !found {
+			return
+		}
 		c.pushed = false
 		c.flushPushed()
 	}

@@ -19,13 +19,11 @@ const (
 	spinsSleep = 1000 // after as many, the sleep doubles: the shard's holder may be waiting for a disk
 )
 
-// pause is the loop's shard.Wait.
+// pause is the loop's shard.Wait. loop_busy.go says what its callers can rely on.
 func (l *loop) pause(spins int) {
-	if spins >= spinsHot+spinsYield && l.server.busy.Load() {
-		l.busyPass(busyWait)
-		return
+	if spins < spinsHot+spinsYield || !l.server.busy.join(func() { l.busyPass(busyWait) }) {
+		waitForShard(spins)
 	}
-	waitForShard(spins)
 }
 
 // waitForShard is the shard.Wait of a goroutine that has nothing else to do.
@@ -57,6 +55,9 @@ func (l *loop) exclusively(shards []int, step func()) {
 }
 
 func (l *loop) takeShards(shards []int, step func()) {
+	if l.refusing {
+		panic("server: a busy pass takes shards")
+	}
 	set := l.server.shards
 	l.holds = append(l.lastHolds[:0], make([]bool, set.Count())...)
 	for _, i := range shards {

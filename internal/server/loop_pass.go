@@ -4,12 +4,10 @@ package server
 // at most once, and one batch of its commands is executed. The rest has its turn in the next pass, so that newcomers, on
 // connections and in the inbox, wait for one turn of each of the others and not for everything that they have sent.
 func (l *loop) pass() {
-	heavy := l.heavy.len()                                      // not those that become heavy in this pass: they have had their turn
-	for left := l.turns.len(); left > 0 && l.turns.len() > 0; { // a busyPass in between may empty the queue
+	heavy := l.heavy.len() // not those that become heavy in this pass: they have had their turn
+	for left := l.turns.len(); left > 0; {
 		b := l.beginBatch()
-		for ; left > 0 && l.turns.len() > 0 && !b.full(); left-- {
-			l.serve(b, l.turns.pop())
-		}
+		left = l.fill(b, &l.turns, left)
 		if left > 0 && l.server.clientsExceedLimit() {
 			left = 0 // clients are evicted between passes, and until then keys would make room for them
 		}
@@ -25,12 +23,26 @@ func (l *loop) pass() {
 		return
 	}
 	l.heavyTurn = true
-	for began := l.server.clock.Uptime(); heavy > 0 && l.heavy.len() > 0 && l.server.clock.Uptime()-began < heavyTime; heavy-- {
+	for began := l.server.clock.Uptime(); heavy > 0 && l.server.clock.Uptime()-began < heavyTime; heavy-- {
 		b := l.beginBatch()
-		l.serve(b, l.heavy.pop())
+		l.fill(b, &l.heavy, 1)
 		l.endBatch(b)
 	}
 	l.heavyTurn = false
+}
+
+// fill gives the first n connections of a queue their turns, until the batch is full, and returns how many of them still wait.
+func (l *loop) fill(b *batch, queue *connQueue, n int) (left int) {
+	for ; n > 0 && !b.full(); n-- {
+		c, found := queue.pop()
+		if !found {
+			return 0 // a busy pass has served the others
+		}
+		l.client = c
+		l.serve(b, c)
+		l.client = nil
+	}
+	return n
 }
 
 func (l *loop) beginBatch() *batch {
@@ -64,6 +76,10 @@ func (l *loop) endBatch(b *batch) {
 // a client may send right after its last command, is seen after all commands.
 func (l *loop) serve(b *batch, c *conn) {
 	c.queued = false
+	if l.refusing && c.task != nil {
+		l.enqueue(c) // its next step may need a shard, or is the very one that is interrupted
+		return
+	}
 	wasFull, roused := c.full, c.roused
 	c.roused = false
 	if roused && c.batch == nil && c.stalled() {

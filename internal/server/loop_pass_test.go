@@ -58,10 +58,10 @@ func newScriptedLoop(t testing.TB, connections, depth, keys int) (*loop, []*conn
 	return newLoopOfCalls(t, connections, depth, keys, throttleCall)
 }
 
-// newLoopOfCalls is newScriptedLoop for calls of any kind.
-func newLoopOfCalls(t testing.TB, connections, depth, keys int, call func(key int) []string) (*loop, []*conn) {
+// newStandingServer returns a server whose loops do not run by themselves.
+func newStandingServer(t testing.TB, shards int) *Server {
 	config := config.Default()
-	config.Bind, config.Port, config.Shards, config.IO = []string{"127.0.0.1"}, testenv.FreePort(t), 1, netio.Goroutines
+	config.Bind, config.Port, config.Shards, config.IO = []string{"127.0.0.1"}, testenv.FreePort(t), shards, netio.Goroutines
 	config.Dir = t.TempDir()
 	s, err := newOn(machineOf(t, "127.0.0.1"), config)
 	if err != nil {
@@ -69,6 +69,12 @@ func newLoopOfCalls(t testing.TB, connections, depth, keys int, call func(key in
 	}
 	t.Cleanup(s.listeners.Close)
 	s.loops[0].loading = false
+	return s
+}
+
+// newLoopOfCalls is newScriptedLoop for calls of any kind.
+func newLoopOfCalls(t testing.TB, connections, depth, keys int, call func(key int) []string) (*loop, []*conn) {
+	s := newStandingServer(t, 1)
 	var conns []*conn
 	key := 0
 	for range connections {

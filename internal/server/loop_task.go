@@ -47,10 +47,10 @@ func (l *loop) goOn(c *conn) {
 	if c.out == nil {
 		c.out = l.outputs.take()
 	}
-	l.client = c
 	start, began := len(c.out), l.server.clock.Uptime()
 	w := &l.answering
 	*w = resp.Writer{Buf: c.out, Version: c.version}
+	c.out = nil // as in answer, what a busy pass pushes meanwhile follows the step's output
 	done := t.step(l, t.words, w, began+stepTime)
 	if done {
 		t.reply(w)
@@ -58,7 +58,7 @@ func (l *loop) goOn(c *conn) {
 	if t.mute {
 		w.Buf = w.Buf[:start]
 	}
-	c.out, w.Buf = w.Buf, nil
+	c.out, w.Buf = append(w.Buf, c.out...), nil
 	t.book(l.server.clock.Uptime() - began)
 	switch {
 	case !c.countGathered(t):

@@ -38,9 +38,12 @@ func (q *connQueue) len() int { return len(q.conns) - q.first }
 
 func (q *connQueue) push(c *conn) { q.conns = append(q.conns, c) }
 
-// pop returns the first connection; the queue must not be empty.
-func (q *connQueue) pop() *conn {
-	c := q.conns[q.first]
+// pop removes the first connection, if there is one.
+func (q *connQueue) pop() (c *conn, found bool) {
+	if q.len() == 0 {
+		return nil, false
+	}
+	c = q.conns[q.first]
 	q.conns[q.first] = nil
 	q.first++
 	switch {
@@ -51,7 +54,7 @@ func (q *connQueue) pop() *conn {
 		clear(q.conns[n:])
 		q.conns, q.first = q.conns[:n], 0
 	}
-	return c
+	return c, true
 }
 
 // enqueue queues a connection for a turn, unless it already is. It does not look at the connection's life, which another loop

@@ -71,7 +71,7 @@ func TestEvictionWhileBusy(t *testing.T) {
 			greedy[i].run("PING")
 		}
 		caller.send(encode("EVAL", "while true do end", "0", strings.Repeat("x", 10_000_000)))
-		eventually(t, "a script runs for long", s.busy.Load)
+		eventually(t, "a script runs for long", s.busy.isOn)
 		for _, c := range greedy {
 			go func() { _, _ = io.WriteString(c, "*2\r\n$4\r\nECHO\r\n$9000000\r\n"+strings.Repeat("x", 8_000_000)) }()
 		}

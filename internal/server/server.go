@@ -65,8 +65,8 @@ type Server struct {
 	store       *storage.Store
 	keys        keycmd.Env
 	loops       []*loop
-	shards      *shard.Set  // one for each loop
-	busy        atomic.Bool // a script has been running for long: see busyPass
+	shards      *shard.Set // one for each loop
+	busy        busyPeriod
 	sweepingOff atomic.Bool // by DEBUG SET-ACTIVE-EXPIRE
 
 	pubsub       *pubsub

@@ -14,6 +14,7 @@ type Envelope[R any] struct {
 // compare-and-swap, and which the receiver takes as a whole. The zero Inbox is empty.
 type Inbox[R any] struct {
 	top      atomic.Pointer[Envelope[R]]
+	taken    *Envelope[R]   // the oldest of those that Drain has taken and not reached yet
 	deferred []*Envelope[R] // taken, but to be delivered once the receiver may use its shard
 }
 
@@ -29,26 +30,30 @@ func (in *Inbox[R]) Push(e *Envelope[R]) {
 }
 
 // IsEmpty reports whether there is nothing to deliver. Only the receiver may call it.
-func (in *Inbox[R]) IsEmpty() bool { return in.top.Load() == nil && len(in.deferred) == 0 }
+func (in *Inbox[R]) IsEmpty() bool { return in.top.Load() == nil && in.taken == nil && len(in.deferred) == 0 }
 
 // Drain delivers all messages, oldest first. If the receiver may not use its shard now, the messages that need the shard wait
-// until a later call.
+// until a later call. A message may call Drain too, which then goes on with the messages behind it.
 func (in *Inbox[R]) Drain(to R, mayUseShard bool) {
-	if mayUseShard && len(in.deferred) > 0 {
-		deferred := in.deferred
-		in.deferred = nil
-		for _, e := range deferred {
-			e.Deliver(to)
-		}
+	if in.taken == nil {
+		in.taken = in.take()
 	}
-	for e := in.take(); e != nil; {
-		next := e.next // before delivery: a delivered envelope may be on its way elsewhere
+	for {
+		var e *Envelope[R]
+		switch {
+		case mayUseShard && len(in.deferred) > 0:
+			e = in.deferred[0]
+			in.deferred[0], in.deferred = nil, in.deferred[1:]
+		case in.taken != nil:
+			e, in.taken = in.taken, in.taken.next // before delivery: a delivered envelope may be on its way elsewhere
+		default:
+			return
+		}
 		if e.OnShard && !mayUseShard {
 			in.deferred = append(in.deferred, e)
 		} else {
 			e.Deliver(to)
 		}
-		e = next
 	}
 }
 

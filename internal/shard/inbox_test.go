@@ -45,6 +45,24 @@ func TestInboxKeepsOrder(t *testing.T) {
 	}
 }
 
+// A message that waits for shards drains the inbox meanwhile. Later messages must not overtake earlier ones then.
+func TestInboxKeepsOrderWithinDelivery(t *testing.T) {
+	var r receiver
+	r.inbox.Push(&Envelope[*receiver]{OnShard: true, Deliver: func(*receiver) {
+		r.send("d", false)
+		r.send("e", true)
+		r.inbox.Drain(&r, false)
+		r.inbox.Drain(&r, false)
+		r.got = append(r.got, "a")
+	}})
+	r.send("b", false)
+	r.send("c", true)
+	r.inbox.Drain(&r, true)
+	if got, want := fmt.Sprint(r.got), "[b d a c e]"; got != want || !r.inbox.IsEmpty() {
+		t.Errorf("%s are delivered, not %s", got, want)
+	}
+}
+
 // TestInboxLosesNothing has several senders, each of which sends one envelope again as soon as it is delivered.
 func TestInboxLosesNothing(t *testing.T) {
 	const senders = 4
