@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 
+	"github.com/cellserver/cellserver/internal/sys/invariants"
 	"github.com/cellserver/cellserver/resp"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -69,7 +70,26 @@ func (r *Runtime) Run(p *Program, keys, args [][]byte, host Host, w *resp.Writer
 	if cap(r.bytes) > keptBytes {
 		r.bytes, r.words = nil, nil
 	}
+	if invariants.Enabled {
+		r.scramble()
+	}
 	return owes
+}
+
+// scramble overwrites the memory that the next run reuses, so that whatever has outlived this run shows at once.
+func (r *Runtime) scramble() {
+	const junk = '#'
+	for i := range r.arena.numbers {
+		r.arena.numbers[i] = lua.LNumber(math.NaN())
+	}
+	for i := range r.arena.texts {
+		r.arena.texts[i] = "a string that has outlived its run"
+	}
+	for _, reused := range [][]byte{r.arena.bytes[:], r.bytes[:cap(r.bytes)], r.spare[:cap(r.spare)]} {
+		for i := range reused {
+			reused[i] = junk
+		}
+	}
 }
 
 // failure is how a run ended, if not well.
