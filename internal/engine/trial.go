@@ -28,6 +28,7 @@ type Trial struct {
 	writes     []write
 	text       []byte // the keys and former values of writes
 	afterwards []func()
+	heldBytes  int // of what HoldBack was given
 }
 
 // A mode says what becomes of a write that lacks room.
@@ -59,6 +60,8 @@ type write struct {
 const (
 	// mostTrialBytes bounds the trial's own memory. Only a script that makes some 100,000 writes gets there.
 	mostTrialBytes = 16 << 20
+	// heldEffectBytes is about what a function takes that HoldBack keeps.
+	heldEffectBytes = 64
 	// keptTrialWrites is how many writes a trial keeps memory for.
 	keptTrialWrites = 256
 )
@@ -78,8 +81,20 @@ func (t *Trial) IsOpen() bool { return t.shortage != NoShortage }
 // HasFailed reports whether End is certain to undo the trial. Its engines then take no more writes.
 func (t *Trial) HasFailed() bool { return t.hasFailed }
 
-// HasWrites reports whether a key has been changed.
-func (t *Trial) HasWrites() bool { return len(t.writes) > 0 }
+// HasWrites reports whether a key has been changed, or an effect held back.
+func (t *Trial) HasWrites() bool { return len(t.writes) > 0 || t.heldBytes > 0 }
+
+// HoldBack makes an effect that nothing could undo a part of the open trial: it happens at the end, if the trial is kept. bytes
+// is the memory that it needs until then.
+func (t *Trial) HoldBack(bytes int, effect func()) {
+	t.afterwards = append(t.afterwards, effect)
+	t.heldBytes += bytes + heldEffectBytes
+	t.hasFailed = t.hasFailed || t.isTooLarge()
+}
+
+func (t *Trial) isTooLarge() bool {
+	return len(t.text)+len(t.writes)*int(unsafe.Sizeof(write{}))+t.heldBytes > mostTrialBytes
+}
 
 // Fits reports whether End would keep the changes, and fails the trial if not.
 func (t *Trial) Fits() bool {
@@ -163,7 +178,7 @@ func (t *Trial) admits(e *Engine, key *Key, next Value, use keyspace.Use) bool {
 		w.former.Bytes = t.keep(former.Bytes)
 	}
 	t.writes = append(t.writes, w)
-	t.hasFailed = len(t.text)+len(t.writes)*int(unsafe.Sizeof(w)) > mostTrialBytes
+	t.hasFailed = t.isTooLarge()
 	return true
 }
 

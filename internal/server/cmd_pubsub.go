@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/consensus"
+	"github.com/cellserver/cellserver/internal/server/argv"
 	"github.com/cellserver/cellserver/resp"
 )
 
@@ -72,25 +73,37 @@ func (t *naming) reply(*resp.Writer) {}
 
 func (t *naming) gathered() *gathering { return nil }
 
+// publishTo returns the handler of PUBLISH or SPUBLISH. In a cluster, only the subscribers at this node are counted.
 func publishTo(kind channelKind) func(*loop, *session, [][]byte, *resp.Writer) {
 	return func(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-		if l.view != nil && kind == plainChannel {
-			l.publishInCluster(args, w)
-			return
+		if l.room.trial.IsOpen() {
+			w.Int(int64(l.spreadAfterTrial(kind, argv.CloneWords(args))))
+		} else if receivers, err := l.spread(kind, args); err != nil {
+			w.Error(err.Error())
+		} else {
+			w.Int(int64(receivers))
 		}
-		w.Int(int64(l.server.publish(kind, args[1], args[2])))
-		l.tellReplicas(args)
 	}
 }
 
-// publishInCluster answers PUBLISH at a node of a cluster. The subscribers at all nodes get the message; only those at this one are counted.
-func (l *loop) publishInCluster(args [][]byte, w *resp.Writer) {
-	message := &consensus.Message{Channel: bytes.Clone(args[1]), Payload: bytes.Clone(args[2])}
-	if err := l.server.member.Publish(message); err != nil {
-		w.Error(err.Error())
-		return
+// spread sends a command's message to the subscribers of this server, and of the other nodes or the replicas.
+func (l *loop) spread(kind channelKind, args [][]byte) (receivers int, err error) {
+	if l.view == nil || kind != plainChannel {
+		l.tellReplicas(args)
+	} else if err := l.server.member.Publish(&consensus.Message{Channel: bytes.Clone(args[1]), Payload: bytes.Clone(args[2])}); err != nil {
+		return 0, err
 	}
-	w.Int(int64(l.server.publish(plainChannel, args[1], args[2])))
+	return l.server.publish(kind, args[1], args[2]), nil
+}
+
+// spreadAfterTrial is spread for a step that may yet be refused for lack of memory, and then must not have published anything.
+func (l *loop) spreadAfterTrial(kind channelKind, args [][]byte) (receivers int) {
+	l.room.trial.HoldBack(argv.MemoryOf(args), func() {
+		if _, err := l.spread(kind, args); err != nil {
+			l.server.pubsub.lost.Add(1) // it is too late for an error
+		}
+	})
+	return l.server.pubsub.receivers(kind, args[1])
 }
 
 // tellReplicas puts a command that changes no key into the stream, if this server makes the stream. In a step, it comes after the changes

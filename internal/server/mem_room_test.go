@@ -204,15 +204,22 @@ func TestStepsAreWholeAtTheCap(t *testing.T) {
 	listener.run("PSUBSCRIBE __keyevent@0__:*")
 	causeShortage(t, s, c, engine.ForNewKeys)
 	const count = "redis.call('INCR', 'daily') redis.call('INCR', 'n') redis.call('EXPIRE', 'n', ARGV[1]) "
+	const publish = "redis.call('PUBLISH', '__keyevent@0__:early', 'x') "
 	expectNoEffect(t, c,
 		[]string{"EVAL", count + "return 1", "0", "86400"},
 		[]string{"EVAL", "redis.call('DEL', 'daily') redis.pcall('SET', string.rep('x', 99), 1, 'EX', 86400) return 1", "0"},
-		[]string{"EVAL", "redis.call('INCR', 'n') redis.call('PUBLISH', '__keyevent@0__:early', 'x')", "0"},
+		[]string{"EVAL", "redis.call('INCR', 'n') " + publish, "0"},
+		[]string{"EVAL", "redis.call('INCR', 'daily') " + publish + "redis.call('SET', 'new', 1)", "0"},
+		[]string{"EVAL", publish + "redis.call('SET', 'new', 1)", "0"},
+		[]string{"EVAL", publish + "redis.pcall('SET', 'new', 1, 'EX', 86400) return 'published'", "0"},
+		[]string{"EVAL", "redis.call('INCR', 'daily') redis.call('PUBSUB', 'NUMPAT') redis.call('SET', 'new', 1)", "0"},
+		[]string{"EVAL", "for i = 1, 20 do redis.pcall('PUBLISH', '__keyevent@0__:early', string.rep('x', 2^20)) end", "0"},
 		[]string{"EVAL", "redis.call('CL.ASSIGN', 'acme', 'EXEMPT') return redis.call('CL.CHECK', 'new', 'tokens', 1)", "0"})
 	expectReplies(t, c, `
 		MULTI => OK
 		CL.THROTTLE short 9 10 60 => QUEUED
 		INCR daily => QUEUED
+		PUBLISH __keyevent@0__:early x => QUEUED
 		SELECT 1 => QUEUED
 		CL.THROTTLE new WINDOW 5 MONTH => QUEUED
 		EXEC => -EXECABORT Transaction discarded because of: OOM *
@@ -234,6 +241,28 @@ func TestStepsAreWholeAtTheCap(t *testing.T) {
 	}
 	if got := c.do("EVAL", count+"redis.call('PUBLISH', 'news', 'x') return redis.call('INCR', 'daily')", "0", "60"); got != "3" {
 		t.Errorf("a script that needs no long key got %s", got)
+	}
+}
+
+func TestMessagesOfAStepThatFitsArriveAtTheCap(t *testing.T) {
+	s, c := startForRoom(t)
+	listener := dial(t, s)
+	listener.run("SUBSCRIBE news")
+	listener.run("PSUBSCRIBE n*")
+	causeShortage(t, s, c, engine.ForNewKeys)
+	const script = "redis.call('SET', 'short', 1, 'EX', 60) return {redis.call('PUBLISH', 'news', 'a' .. 1), redis.call('PUBLISH', 'news', 'b' .. 2)}"
+	if got := c.do("EVAL", script, "0"); got != "[2 2]" {
+		t.Errorf("the script counts %s receivers, want [2 2]", got)
+	}
+	expectReplies(t, c, `
+		MULTI => OK
+		PUBLISH news c3 => QUEUED
+		SET short 2 EX 60 => QUEUED
+		EXEC => [2 OK]`)
+	for _, want := range []string{"a1", "a1", "b2", "b2", "c3", "c3"} {
+		if got := listener.reply(); !fits(`* "news" "`+want+`"]`, got) {
+			t.Errorf("got the message %s, want %s", got, want)
+		}
 	}
 }
 

@@ -25,9 +25,11 @@ func (c *operation) isScript() bool { return c.Name == "eval" || c.Name == "eval
 // harmless has the commands without keys that change nothing, but lack the flag ReadOnly.
 var harmless = []string{"ping", "echo", "time", "info", "select", "eval_ro", "evalsha_ro"}
 
-// isUndoable reports whether a trial can take back all that a command does. A script judges its commands itself.
+// isUndoable reports whether a trial can take back all that a command does, or holds it back, as it does with messages. A script
+// judges its commands itself.
 func (c *operation) isUndoable() bool {
-	return c.keyed != nil || c.decide != nil || c.Has(command.ReadOnly) || c.isScript() || slices.Contains(harmless, c.Name)
+	isOnKeys := c.keyed != nil || c.decide != nil || c.Has(command.ReadOnly)
+	return isOnKeys || c.Has(command.Publishes) || c.isScript() || slices.Contains(harmless, c.Name)
 }
 
 // mayNeedRoom reports whether a call needs a trial. The usual calls of known callers do without.
@@ -116,8 +118,8 @@ func (l *loop) runIfRoom(c *conn, t *transaction, w *resp.Writer) {
 	}
 }
 
-// judgeMemory refuses the commands of a script whose trial has failed. A command that cannot be undone,
-// such as PUBLISH, ends the trial if keys have been changed: the script fails there, or else may finish.
+// judgeMemory refuses the commands of a script whose trial has failed. A write that cannot be undone,
+// such as FLUSHDB, ends the trial: the script fails there, or else may finish.
 func judgeMemory(l *loop, _ *conn, cmd *operation, words [][]byte, _ way) error {
 	trial := &l.room.trial
 	if !trial.IsOpen() {
@@ -126,8 +128,7 @@ func judgeMemory(l *loop, _ *conn, cmd *operation, words [][]byte, _ way) error 
 		}
 		return nil
 	}
-	changesKeys := trial.HasWrites() || cmd.Has(command.Write)
-	isFinal := changesKeys && !cmd.isUndoable()
+	isFinal := cmd.Has(command.Write) && !cmd.isUndoable()
 	if trial.HasFailed() || (isFinal && !trial.Fits()) {
 		return errOOM
 	}

@@ -36,6 +36,33 @@ type delivery struct {
 // targetBytes is what a target takes up in memory.
 const targetBytes = 40
 
+// eachTarget calls visit for the subscriptions that a message on the channel goes to. The caller holds mu.
+func (p *pubsub) eachTarget(kind channelKind, channel []byte, visit func(target)) {
+	visitAll := func(kind channelKind, name string, subscribers subscribers) {
+		for subs := range subscribers {
+			if !subs.over.Load() {
+				visit(target{subs.conn, kind, name})
+			}
+		}
+	}
+	visitAll(kind, string(channel), p.subscribers[kind][string(channel)])
+	if kind == plainChannel {
+		for pattern, subscribers := range p.subscribers[channelPattern] {
+			if glob.Match([]byte(pattern), channel) {
+				visitAll(channelPattern, pattern, subscribers)
+			}
+		}
+	}
+}
+
+// receivers returns what publish would, and sends nothing.
+func (p *pubsub) receivers(kind channelKind, channel []byte) (count int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.eachTarget(kind, channel, func(target) { count++ })
+	return count
+}
+
 // publish sends a message to all its subscribers, and returns how many subscriptions it goes to.
 func (s *Server) publish(kind channelKind, channel, payload []byte) (receivers int) {
 	p := s.pubsub
@@ -43,30 +70,16 @@ func (s *Server) publish(kind channelKind, channel, payload []byte) (receivers i
 	defer p.mu.Unlock()
 	deliveries := make([]*delivery, len(s.loops))
 	m := new(message)
-	add := func(kind channelKind, name string, subscribers subscribers) {
-		for subs := range subscribers {
-			if subs.over.Load() {
-				continue
-			}
-			receivers++
-			c := subs.conn
-			d := deliveries[c.loop.index]
-			if d == nil {
-				d = &delivery{message: m}
-				d.Deliver = d.arrive
-				deliveries[c.loop.index] = d
-			}
-			d.targets = append(d.targets, target{c, kind, name})
+	p.eachTarget(kind, channel, func(t target) {
+		receivers++
+		d := deliveries[t.conn.loop.index]
+		if d == nil {
+			d = &delivery{message: m}
+			d.Deliver = d.arrive
+			deliveries[t.conn.loop.index] = d
 		}
-	}
-	add(kind, string(channel), p.subscribers[kind][string(channel)])
-	if kind == plainChannel {
-		for pattern, subscribers := range p.subscribers[channelPattern] {
-			if glob.Match([]byte(pattern), channel) {
-				add(channelPattern, pattern, subscribers)
-			}
-		}
-	}
+		d.targets = append(d.targets, t)
+	})
 	if receivers == 0 {
 		return 0
 	}
