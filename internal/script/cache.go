@@ -48,6 +48,7 @@ type cache struct {
 
 	maxCacheBytes int          // of all programs, without their code
 	maxBodyBytes  atomic.Int64 // of one
+	shareBytes    int          // see SetShare
 }
 
 // programBytes is how much memory a script uses besides its body and its code: the Program and its entries in the two maps and
@@ -103,13 +104,6 @@ func (c *cache) resize(maxCacheBytes, maxBodyBytes int) {
 	c.maxCacheBytes = maxCacheBytes
 	c.maxBodyBytes.Store(int64(maxBodyBytes))
 	c.trim()
-}
-
-// trim forgets the least recently requested scripts until the rest fit. The caller holds mu.
-func (c *cache) trim() {
-	for c.bytesWithoutCode() > c.maxCacheBytes && c.requests.Len() > 1 {
-		c.forget(c.requests.Back().Value.(*Program))
-	}
 }
 
 // bytesWithoutCode is the memory of all programs without their code. The caller has the lock.
@@ -233,8 +227,6 @@ func (c *cache) codeAtHand(p *Program) *lua.FunctionProto {
 func (c *cache) keep(p *Program, code *lua.FunctionProto) {
 	p.code, p.codeBytes = code, sizeOf(code)
 	c.codeBytes += p.codeBytes
-	for c.codeBytes > maxCodeBytes && c.used.Len() > 0 {
-		c.dropCode(c.used.Back().Value.(*Program))
-	}
 	p.use = c.used.PushFront(p)
+	c.dropCodeBeyond(c.maxCodeBytes(), 1)
 }

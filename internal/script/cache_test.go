@@ -161,3 +161,43 @@ func TestCacheIsBounded(t *testing.T) {
 		t.Errorf("%d bytes are left", r.CacheBytes())
 	}
 }
+
+// TestShare: texts and code each stay within the share, and GiveWay frees what Weigh calls spare, but no script that is pinned or in use.
+func TestShare(t *testing.T) {
+	const share = 80_000
+	r := New(Options{})
+	load := func(body string) *Program {
+		p, err := r.Load([]byte(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.codeOf(p)
+		return p
+	}
+	pinned := load("return 'pinned'")
+	r.Pin(pinned)
+	flood := func() (last *Program) {
+		for i := range 1000 {
+			last = load(fmt.Sprint("return ", i))
+		}
+		return last
+	}
+	flood()
+	r.SetShare(share)
+	lowered := r.CacheBytes()
+	last := flood()
+	if most := 2*share + r.pinnedBytes; lowered > most || r.CacheBytes() > most || r.CacheBytes() < most*9/10 {
+		t.Errorf("the cache takes %d bytes, and %d after more scripts, want nearly %d", lowered, r.CacheBytes(), most)
+	}
+	needed, spare := r.Weigh()
+	if want := 2*share/inUseShare + r.pinnedBytes; needed != want || needed+spare != r.CacheBytes() {
+		t.Errorf("%d of %d bytes are needed and %d spare, want %d needed", needed, r.CacheBytes(), spare, want)
+	}
+	r.GiveWay()
+	if _, spare := r.Weigh(); spare > 0 || r.CacheBytes() > needed {
+		t.Errorf("%d bytes are left, of which %d are spare, want at most %d", r.CacheBytes(), spare, needed)
+	}
+	if !r.Has([]byte(pinned.SHA())) || !r.Has([]byte(last.SHA())) || last.code == nil {
+		t.Error("the pinned script or the last one has given way")
+	}
+}

@@ -23,7 +23,8 @@ import (
 // that clients hardly wait. The server keeps executing calls meanwhile, as Redis does. mem_room.go says what it
 // refuses.
 //
-// Before it evicts or refuses, it packs the tables, which frees the space of the keys that are gone.
+// Before it evicts or refuses, it drops the cached scripts that are spare, and packs the tables, which frees the space of the keys
+// that are gone.
 
 const (
 	// evictTime is how long a loop evicts keys before a batch. In that time it frees more memory than nearly any batch needs.
@@ -37,6 +38,8 @@ const (
 	// packCopyBehind says when a replica packs: one byte in so many of its keys is beyond maxmemory. Any earlier, it would do
 	// little else.
 	packCopyBehind = 26
+	// scriptShare bounds the texts of cached scripts, and also their code: each takes one byte in so many of maxmemory at most.
+	scriptShare = 32
 	// weighScriptBytes is how much memory the commands of scripts may add before the loop looks at what is in use: that of some
 	// hundred commands.
 	weighScriptBytes = 64 << 10
@@ -44,7 +47,8 @@ const (
 
 // maxMemory is the state of maxmemory that belongs to no loop.
 type maxMemory struct {
-	otherBytes atomic.Int64    // in use besides tables and clients, at the last tick
+	otherBytes atomic.Int64    // in use besides tables, clients and spareBytes, at the last tick
+	spareBytes atomic.Int64    // of cached scripts, which give way to keys
 	exceeded   meter.Stopwatch // runs while more than maxmemory is in use
 
 	refused atomic.Uint64 // calls, transactions and scripts that had no room
@@ -68,7 +72,7 @@ func (s *Server) applyMaxMemory(next *Config) error {
 
 // usedMemory returns how many bytes count towards maxmemory. Any goroutine may call it.
 func (s *Server) usedMemory() int64 {
-	return s.clientMemory() + s.maxmemory.otherBytes.Load() + s.entryMemory()
+	return s.clientMemory() + s.maxmemory.otherBytes.Load() + s.maxmemory.spareBytes.Load() + s.entryMemory()
 }
 
 // entryMemory returns how many bytes the entries of all shards use.
@@ -101,7 +105,19 @@ func (l *loop) weighShard() { l.published.Weigh(l.shard.Engine()) }
 // key that goes to make room for it would have to be logged too.
 func (s *Server) weighOthers(startupBytes uint64) {
 	_, directories := s.heapOfKeys()
-	s.maxmemory.otherBytes.Store(int64(startupBytes) + int64(s.scripts.CacheBytes()) + directories)
+	s.scripts.SetShare(int(s.config().MaxMemoryBytes / scriptShare))
+	scripts, spare := s.scripts.Weigh()
+	s.maxmemory.otherBytes.Store(int64(startupBytes) + int64(scripts) + directories)
+	s.maxmemory.spareBytes.Store(int64(spare))
+}
+
+// dropSpareScripts returns false if there were none at the last tick. So a full server drops some once a tick at most.
+func (s *Server) dropSpareScripts() (worked bool) {
+	if worked = s.maxmemory.spareBytes.Load() > 0; worked {
+		s.scripts.GiveWay()
+		s.maxmemory.spareBytes.Store(0)
+	}
+	return worked
 }
 
 // makeRoom packs a loop's shard while memory is tight, and evicts keys from it while the server exceeds maxmemory. It reports
@@ -119,6 +135,7 @@ func (s *Server) makeRoom(of *loop, now int64) (more bool) {
 	of.shard.Engine().Advance(now)
 	for more = true; more && (spent < evictTime || of.isOutgrowing(c)); spent = s.clock.Uptime() - began {
 		switch {
+		case s.dropSpareScripts():
 		case s.shortage(c) != engine.NoShortage && of.reclaim():
 		case s.isTight(c) && of.pack():
 		case of.evict(c):

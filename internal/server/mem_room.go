@@ -36,8 +36,8 @@ func keptCap(c *Config) int64 {
 	return c.MaxMemoryBytes - c.MaxMemoryBytes/shortShare - c.MaxMemoryBytes/knownShare
 }
 
-// keptMemory returns how much of usedMemory belongs neither to clients nor to keys that the policy may evict.
-// Any goroutine may call it.
+// keptMemory returns how much of usedMemory belongs neither to clients, nor to spare scripts, nor to keys that the policy
+// may evict. Any goroutine may call it.
 func (s *Server) keptMemory() int64 {
 	bytes := s.maxmemory.otherBytes.Load()
 	for _, l := range s.loops {

@@ -266,6 +266,34 @@ func TestMessagesOfAStepThatFitsArriveAtTheCap(t *testing.T) {
 	}
 }
 
+func TestCachedScriptsGiveWayToKeys(t *testing.T) {
+	s, c := startForRoom(t)
+	const stored = "return 'stored'"
+	c.loadScript(stored)
+	value := strings.Repeat("x", 10_000)
+	for i := range 800 { // so that a client's buffers are a small part of all
+		c.do("SET", fmt.Sprint("long:", i), value)
+	}
+	most := s.keptMemory() * 100 / 92
+	c.expect(fmt.Sprint("CONFIG SET maxmemory ", most), "OK")
+	for i := range int(most/10) / len(value) {
+		c.do("EVAL", paddedScript(i, len(value)), "0")
+	}
+	eventually(t, "the cache has its share", func() bool {
+		return s.maxmemory.spareBytes.Load() > most/40 && int64(s.scripts.CacheBytes()) <= most/16+1000
+	})
+	expectReplies(t, c, "CL.THROTTLE new WINDOW 5 MONTH => [0 5 4 -1 *]")
+
+	for i := 0; s.usedMemory()-s.maxmemory.spareBytes.Load() < most/100*98; i++ {
+		c.do("SET", fmt.Sprint("short:", i), value, "EX", "60")
+		if !strings.Contains(c.run("INFO stats"), "evicted_keys:0") {
+			t.Fatalf("keys are evicted while scripts take %d bytes", s.scripts.CacheBytes())
+		}
+	}
+	eventually(t, "the scripts have given way", func() bool { return int64(s.scripts.CacheBytes()) < most/100 })
+	c.expect("EVALSHA "+shaOf(stored)+" 0", `"stored"`)
+}
+
 // The keys of the old month are dead, but no sweep has come to them yet.
 func TestNewMonthHasRoomAtOnce(t *testing.T) {
 	s, c := startForRoom(t)
