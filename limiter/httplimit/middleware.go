@@ -63,6 +63,10 @@ type Config struct {
 //
 // Handlers that are wrapped with the same limits share them, unless the key includes [Route].
 // Middleware may be nested; a request that the inner one refuses still counts for the outer one.
+//
+// The handler gets a copy of the request, whose context holds the decision. When the handler returns or
+// panics, outer middleware finds the route, the path values and the parsed form in its own request.
+// An upload's temporary files are removed when the request ends.
 func New(l *limiter.Limiter, config Config) (func(http.Handler) http.Handler, error) {
 	err := middleware.Settings{
 		Limits: config.Limits, LimitsFunc: config.LimitsFunc != nil,
@@ -131,7 +135,9 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	h.next.ServeHTTP(w, r.WithContext(call.NewContext(r.Context(), outcome)))
+	before, inner := *r, r.WithContext(call.NewContext(r.Context(), outcome))
+	defer passUp(r, &before, inner)
+	h.next.ServeHTTP(w, inner)
 }
 
 // FromContext returns the decision that applied the limit or policy called name to a request, given
