@@ -87,9 +87,11 @@ class RateLimitMiddleware:
                 own = await awaited(settings.own_refusal(inner, decision))
                 return await _send_refusal(decision, own, inner, receive, send)
 
+        passed = dict(scope)
+
         async def send_with_headers(message: _Message) -> None:
             if message["type"] in _STARTS:
-                _pass_up(inner, scope)
+                _pass_up(inner, scope, passed)
                 if decisions:  # these include the decisions of inner limits
                     headers, names = _headers_of(message)
                     if decision is not None:
@@ -101,7 +103,7 @@ class RateLimitMiddleware:
         try:
             await self.app(inner, receive, send_with_headers)
         finally:
-            _pass_up(inner, scope)
+            _pass_up(inner, scope, passed)
 
 
 class ReserveMiddleware(RateLimitMiddleware):
@@ -142,12 +144,15 @@ async def refusal_response(request: Any, error: Exception) -> Any:
     return partial(_send_refusal, error.decision, None)
 
 
-def _pass_up(inner: _Message, scope: _Message) -> None:
-    """Let outer middleware see what the application put in the scope, such as its route."""
-    theirs = dict(inner)
-    theirs.pop(DECISIONS, None)
-    theirs.pop(RESERVATION, None)
-    scope.update(theirs)
+def _pass_up(inner: _Message, scope: _Message, passed: _Message) -> None:
+    """Let outer middleware see what the application put in the scope, such as its route.
+
+    `passed` has what the scope was given before, so that outer middleware's own changes stay.
+    """
+    for name, value in list(inner.items()):
+        is_new = name not in passed or passed[name] is not value
+        if is_new and name not in (DECISIONS, RESERVATION):
+            scope[name] = passed[name] = value
 
 
 async def _send_refusal(

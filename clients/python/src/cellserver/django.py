@@ -185,7 +185,10 @@ class _Reserved(_Limited):
         if self._reservation is None or not isinstance(response, StreamingHttpResponse):
             return self._reservation
         settling = _asettling if response.is_async else _Settling
+        file = getattr(response, "file_to_stream", None)
         response.streaming_content = settling(response.streaming_content, self._reservation)
+        if file is not None:  # a WSGI server may send it by itself, and then closes the response
+            vars(response)["file_to_stream"] = file
         return None
 
 

@@ -7,8 +7,8 @@ from typing import Any, cast
 
 from flask import Blueprint, Flask, Response, after_this_request, current_app, request
 from werkzeug.wrappers import Response as AnyResponse
-from werkzeug.wsgi import ClosingIterator
 
+from ._closing import closing
 from ._decision import Decision, Refused
 from ._http import add_headers, refusal
 from ._keys import ClientAddress, header_lines
@@ -113,8 +113,8 @@ def reserve(
                 if response.is_streamed:
                     # The server closes this even if it never asks for a chunk. call_on_close would
                     # miss a response with direct_passthrough.
-                    chunks: Any = response.response
-                    response.response = ClosingIterator(chunks, unsettled.pop_all().close)
+                    settle = unsettled.pop_all().close
+                    response.response = closing(response.response, settle, request.environ)
                 return response
 
         return reserved

@@ -1,10 +1,11 @@
 """WSGI middleware, for any application. Flask and Django have modules of their own."""
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from http import HTTPStatus
 from typing import Any
 
+from ._closing import closing
 from ._decision import Decision
 from ._http import header_changes, refusal, with_changes
 from ._keys import ClientAddress, header_lines
@@ -116,17 +117,5 @@ class ReserveMiddleware(RateLimitMiddleware):
         with ExitStack() as unsettled:
             environ[RESERVATION] = unsettled.enter_context(reservation)
             chunks = self._respond(environ, start_response, decision)
-            if hasattr(chunks, "close"):  # first, since the application may report a cost then
-                unsettled.callback(chunks.close)
-            return _Closing(chunks, unsettled.pop_all().close)
-
-
-class _Closing:
-    """A response with a function that the server calls however it ends, even before any chunk."""
-
-    def __init__(self, chunks: Iterable[bytes], close: Callable[[], None]) -> None:
-        self._chunks = chunks
-        self.close = close
-
-    def __iter__(self) -> Iterator[bytes]:
-        return iter(self._chunks)
+            response: Iterable[bytes] = closing(chunks, unsettled.pop_all().close, environ)
+            return response
