@@ -48,7 +48,7 @@ check:
     - {when: {headers: {X-User: "*"}}, entries: [{key: user, header: X-User}], cost: header}
     - {when: {headers: {X-Org: "*"}}, entries: [{key: org, header: X-Org}]}
     - {when: {headers: {X-Export: "*"}}, entries: [{key: export, header: X-Export}]}
-    - {when: {headers: {X-Tokens: "*"}}, entries: [{key: tokens, header: X-Tokens}], cost: response}
+    - {when: {headers: {X-Spender: "*"}}, entries: [{key: tokens, header: X-Spender}], cost: response}
     - {when: {headers: {X-Login: "*"}}, entries: [{key: login, header: X-Login}]}
 `
 
@@ -248,11 +248,11 @@ func TestCellgateFollowsAPlansLife(t *testing.T) {
 	store.Do(t, "CL.ASSIGN", "ada", "EXTRA", "tokens", "long", 500, "EX", 86400)
 	harness.WantExplained(t, about("tokens=ada"), "  assign cycle 15@Europe/Berlin\n", "  assign extra long 500, ends in WAIT\n",
 		"1000/18250d window, from the policy, and 500 extra\n  usage  0 of 1500 used", "5000/month:15@Europe/Berlin, from the policy\n")
-	if h := askCheck(t, g, 200, "X-Tokens: ada"); !strings.Contains(h.Get("RateLimit"), `"tokens/long";r=1500;`) {
+	if h := askCheck(t, g, 200, "X-Spender: ada"); !strings.Contains(h.Get("RateLimit"), `"tokens/long";r=1500;`) {
 		t.Errorf("got %v", h)
 	}
 	// No month is 40 days long, and the other window began in 2019.
-	askDirectly(t, g, 204, "POST /charge", "X-Tokens: ada", "X-Cellgate-Cost: 70; ago=3456000000")
+	askDirectly(t, g, 204, "POST /charge", "X-Spender: ada", "X-Cellgate-Cost: 70; ago=3456000000")
 	harness.WantExplained(t, about("tokens=ada"), "70 of 1500 used", "0 of 5000 used")
 
 	store.Kill()

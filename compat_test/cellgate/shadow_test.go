@@ -17,7 +17,7 @@ func TestCellgateShadowChangesNoRealUsage(t *testing.T) {
 	for _, descriptor := range []string{"login=alice", "own=alice", "user=alice"} {
 		grpcClient(shadow).wantVerdicts("++++", descriptor)
 	}
-	status, reply := harness.AskGate(http.MethodPost, "http://"+shadow.HTTP+"/charge", "", "X-Tokens", "alice", "X-Cellgate-Cost", "5000")
+	status, reply := harness.AskGate(http.MethodPost, "http://"+shadow.HTTP+"/charge", "", "X-Spender", "alice", "X-Cellgate-Cost", "5000")
 	if status != http.StatusNoContent {
 		t.Fatalf("/charge: %d %s", status, reply)
 	}

@@ -22,7 +22,7 @@ descriptors:
   - {key: login, metadata: {cellserver: {policy: login}}}
 check:
   descriptors:
-    - {when: {headers: {X-Tokens: "*"}}, entries: [{key: tokens, header: X-Tokens}], cost: header}
+    - {when: {headers: {X-Tokens: "*"}}, entries: [{key: tokens, header: X-Tokens, hash: false}], cost: header}
     - {when: {headers: {X-Spender: "*"}}, entries: [{key: spender, header: X-Spender}], cost: response}
     - {when: {headers: {X-Login: "*"}}, entries: [{key: login, header: X-Login}]}
 `

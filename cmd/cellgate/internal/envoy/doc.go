@@ -22,7 +22,7 @@
 // docs/reference/cellgate-api.md has the main differences. In addition, cellgate:
 //
 //   - exits if the rules are invalid at startup, instead of reporting itself as healthy;
-//   - stores only a hash for the keys authorization, cookie and x-api-key;
+//   - stores and shows only a hash for a key that is named like a credential, such as api_key;
 //   - switches to other counters when shadow mode is turned on or off;
 //   - charges an exceeded rule in shadow or quota mode only if it is a fixed window in shadow mode and has
 //     no lease;

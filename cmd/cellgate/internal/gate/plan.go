@@ -147,7 +147,7 @@ func Plan(set *rules.Set, options Options, req *Request) ([]Status, error) {
 	uses := make([]Use, 0, len(statuses))
 	for i := range statuses {
 		s, d := &statuses[i], &req.Descriptors[i]
-		s.Entries, s.Quota = set.Stored(d.Entries, d.Origins, s.Rule), options.Quota
+		s.Entries, s.Quota = set.Stored(req.Domain, d.Entries, d.Origins, s.Rule), options.Quota
 		var limits []rules.Limit
 		rule := s.Rule
 		switch {
@@ -164,7 +164,7 @@ func Plan(set *rules.Set, options Options, req *Request) ([]Status, error) {
 			s.Replaced = true
 		case rule.Named != nil:
 			s.Call, s.Quota = new(PolicyCall), false
-			s.Call.ID, s.Call.Policy = rule.Call(s.Entries, d.Origins)
+			s.Call.ID, s.Call.Policy = rule.Call(d.Entries, s.Entries, d.Origins)
 			if options.Shadow {
 				s.Call.ID = caller.ShadowPrefix + s.Call.ID
 			}
@@ -212,7 +212,7 @@ func overrideOf(set *rules.Set, domain string, d *Descriptor, rule *rules.Rule) 
 		return lim, err
 	}
 	if rule != nil && rule.Named != nil {
-		_, policy := rule.Call(d.Entries, d.Origins)
+		_, policy := rule.Call(d.Entries, d.Entries, d.Origins)
 		lim.Name, lim.OnFailure = policy.Name, policy.OnFailure
 	} else if rule != nil && !rule.Unlimited {
 		lim.Name, lim.OnFailure = rule.Limits[0].Name, rule.Limits[0].OnFailure

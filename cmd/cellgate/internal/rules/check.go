@@ -49,6 +49,7 @@ type Descriptor struct {
 type entrySource struct {
 	part
 	key, value         string
+	origin             Origin // of a header's value: Sent or Plain
 	fallback           string // for an absent header; without one, the client's address stands in
 	ipv4Bits, ipv6Bits int64
 }
@@ -182,7 +183,7 @@ func (s *entrySource) valueOf(req *request) (string, Origin) {
 	}
 	switch value := req.Header.Get(s.header); {
 	case value != "":
-		return value, Sent
+		return value, s.origin
 	case s.fallback != "":
 		return s.fallback, Default
 	}
@@ -204,7 +205,7 @@ func (d *Domain) canMeet(l *level, entries []entrySource) bool {
 		if n == nil {
 			return false
 		}
-		mayBeHash := d.hashed.has(e.key) && len(n.value) == hashBytes
+		mayBeHash := d.hashed.hashes(Entry{e.key, n.value}, Sent) && len(n.value) == caller.CredentialHashBytes
 		switch {
 		case n.key != e.key && !strings.Contains(n.key, "*"):
 			return false

@@ -31,7 +31,9 @@ func (r *reader) patterns(n *yaml.Node, name, what string, p part) partPatterns 
 		for _, text := range texts {
 			if p.from == "path" && !strings.HasPrefix(text, "/") && !strings.HasPrefix(text, "*") {
 				r.fail(element, "a path begins with / or *")
-			} else if fault := p.faultOf(text, what); fault != "" {
+			} else if fault := p.faultOf(text, what); fault != "" && caller.IsCredentialName(p.header) {
+				r.warn(element, "a value of %s %s", name, fault)
+			} else if fault != "" {
 				r.warn(element, "%s %.60q %s", name, text, fault)
 			}
 			all.add(text)

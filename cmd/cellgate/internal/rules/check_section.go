@@ -83,11 +83,13 @@ func (r *reader) mapping(n *yaml.Node) mapping {
 
 func (r *reader) entrySource(n *yaml.Node) entrySource {
 	s := entrySource{ipv4Bits: -1, ipv6Bits: -1}
-	faults, hash := len(r.faults), false
+	var hash *yaml.Node
+	faults := len(r.faults)
 	r.read(n, "an entry", schema{
 		"key": &s.key, "value": &s.value, "from": &s.from, "header": &s.header, "default": &s.fallback,
 		"hash": &hash, "exact": &s.exact, "ipv4_bits": &s.ipv4Bits, "ipv6_bits": &s.ipv6Bits,
 	})
+	stated := r.hash(hash)
 	s.from = strings.ToLower(s.from)
 	sources := slices.DeleteFunc([]string{s.value, s.from, s.header}, func(text string) bool { return text == "" })
 	switch {
@@ -113,9 +115,11 @@ func (r *reader) entrySource(n *yaml.Node) entrySource {
 	if s.ipv6Bits < 0 {
 		s.ipv6Bits = defaultIPv6Bits
 	}
-	if hash || isCredentialHeader(s.header) {
-		r.hashed[s.key] = true
+	how := s.hashingOf(stated)
+	if how == noCredentials {
+		s.origin = Plain
 	}
+	r.hashings.add(s.key, how)
 	return s
 }
 

@@ -40,13 +40,14 @@ func (r *reader) descriptors(list *yaml.Node, path string, above []*node) []*nod
 func (r *reader) descriptor(source *yaml.Node, path string, above []*node) *node {
 	n := &node{position: r.position(source)}
 	rule := &Rule{Position: n.position, Body: &Body{Overdraw: true}}
-	var rateLimit, children, metadata, extension *yaml.Node
-	faults, hash := len(r.faults), false
+	var rateLimit, children, metadata, extension, hash *yaml.Node
+	faults := len(r.faults)
 	r.read(source, "a descriptor", schema{
 		"key": &n.key, "value": &n.value, "rate_limit": &rateLimit, "descriptors": &children, "metadata": &metadata,
 		"shadow_mode": &rule.Shadow, "quota_mode": &rule.Quota, "share_threshold": &n.shared,
 		"detailed_metric": &rule.detailedMetric, "value_to_metric": &n.valueToMetric, "hash": &hash,
 	}, standardKeys...)
+	how := r.hash(hash)
 
 	switch {
 	case len(r.faults) > faults:
@@ -69,11 +70,11 @@ func (r *reader) descriptor(source *yaml.Node, path string, above []*node) *node
 	if metadata != nil {
 		rule.Metadata, extension = r.metadata(metadata, rateLimit != nil)
 	}
-	extension = r.takeHash(extension, &hash)
-	if hash && strings.Contains(n.key, "*") {
+	extension, hash = r.takeHash(extension)
+	if how = max(how, r.hash(hash)); how == turnedOn && strings.Contains(n.key, "*") {
 		r.fail(source, "hash needs a key without a *")
-	} else if hash {
-		r.hashed[n.key] = true
+	} else if how != byName {
+		r.hashings.add(n.key, how)
 	}
 	hasPolicy, text := r.policyAndRule(extension)
 	if rateLimit != nil || text != nil || hasPolicy {

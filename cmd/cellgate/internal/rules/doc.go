@@ -41,10 +41,15 @@
 // A window that allows more than 250 million hits a second counts in units of several hits, and rounds
 // each cost up to a whole number of these units.
 //
-// A key that any rule or entry hashes is hashed in every rule of every domain. An IPv4-mapped or NAT64
-// address counts as its IPv4 address, and an ID such as 12::34, which lies outside the ranges that clients
-// use, stays as it is. A rule whose value is one IPv6 address matches and counts only that address, and
-// a value such as 2001:db8::/64 matches every address of that /64.
+// A key that has hash: true anywhere is hashed in every rule of every domain. So is a key that has the name
+// or the values of Authorization, Proxy-Authorization, Cookie or X-Api-Key, unless a rule of the domain says
+// hash: false. Any other credential header is hashed by itself, and other entries with its key keep their
+// values. A value from Envoy or /json is hashed if the domain's check section gives its key a credential
+// header. If no entry has the key, its name decides, except for a value that repeats the key.
+//
+// An IPv4-mapped or NAT64 address counts as its IPv4 address, and an ID such as 12::34, which lies outside
+// the ranges that clients use, stays as it is. A rule whose value is one IPv6 address matches and counts
+// only that address, and a value such as 2001:db8::/64 matches every address of that /64.
 //
 // Shadow mode counts under keys that begin with gate:shadow:. With --shadow, a rule that names a policy
 // uses the caller's name with the prefix shadow:, so real callers must not have such names.

@@ -17,23 +17,21 @@ var failureModes = map[string]limiter.FailureMode{
 	"local": limiter.FailLocal, "open": limiter.FailOpen, "closed": limiter.FailClosed,
 }
 
-// takeHash reads the key hash of metadata.cellserver, which may be nil. That key needs no limit beside it,
-// so the result is nil if there is no other. It sets *hash, but never clears it.
-func (r *reader) takeHash(extension *yaml.Node, hash *bool) *yaml.Node {
+// takeHash finds the key hash of metadata.cellserver, which may be nil. That key needs no limit beside it,
+// so rest is nil if there is no other.
+func (r *reader) takeHash(extension *yaml.Node) (rest, hash *yaml.Node) {
 	if extension == nil || extension.Kind != yaml.MappingNode {
-		return extension
+		return extension, nil
 	}
 	fields := r.fields(extension, "metadata.cellserver")
 	at := slices.IndexFunc(fields, func(f field) bool { return f.key.Value == "hash" && !isNull(f.value) })
 	if at < 0 {
-		return extension
+		return extension, nil
 	}
-	var isOn bool
-	r.store(fields[at].value, "hash", &isOn)
-	if *hash = *hash || isOn; len(fields) == 1 {
-		return nil
+	if len(fields) == 1 {
+		return nil, fields[at].value
 	}
-	return extension
+	return extension, fields[at].value
 }
 
 // policyAndRule looks ahead in metadata.cellserver, which may be nil, for the two keys that can take

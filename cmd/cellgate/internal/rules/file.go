@@ -38,7 +38,7 @@ type File struct {
 	domain   string
 	nodes    []*node
 	check    *CheckSection
-	hashed   hashedKeys
+	hashings hashings
 	warnings []string
 
 	// Estimates of the memory that the rules take, and that parsing them took besides.
@@ -172,7 +172,7 @@ func toNode(value any) *yaml.Node {
 }
 
 func fromNode(name string, root *yaml.Node) (*File, error) {
-	r := &reader{file: name, repeats: newRepeats(), hashed: hashedKeys{}}
+	r := &reader{file: name, repeats: newRepeats(), hashings: hashings{}}
 	f := &File{name: name, position: position(name, root.Line)}
 	if budget := maxExpandedBytes; !r.fits(root, 0, &budget) {
 		return nil, r.faults[0]
@@ -198,7 +198,7 @@ func fromNode(name string, root *yaml.Node) (*File, error) {
 	if len(r.faults) > 0 {
 		return nil, errors.Join(r.faults...)
 	}
-	f.hashed, f.warnings, f.keptBytes = r.hashed, r.warnings, r.keptBytes
+	f.hashings, f.warnings, f.keptBytes = r.hashings, r.warnings, r.keptBytes
 	return f, nil
 }
 

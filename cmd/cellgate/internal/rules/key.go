@@ -1,9 +1,9 @@
 package rules
 
 import (
-	"crypto/sha256"
-	"encoding/base64"
 	"slices"
+
+	"github.com/cellserver/cellserver/internal/rule/caller"
 )
 
 // Stored keys outlive the process, and instances of different versions share them, so this format
@@ -29,7 +29,6 @@ import (
 const (
 	maxPlainBytes = 128 // of a text before encoding
 	keptBytes     = 40  // of a longer one
-	hashBytes     = 24  // of what appendHash appends
 )
 
 // AppendKey appends the stored key of one limit of a descriptor, whose entries are from [Set.Stored]. rule
@@ -58,7 +57,7 @@ func AppendKey(b []byte, domain string, entries []Entry, rule *Rule, lim *Limit)
 func appendText(b []byte, text string, end byte) []byte {
 	if len(text) > maxPlainBytes {
 		b = append(appendText(b, text[:keptBytes], end), "%h"...)
-		return appendHash(b, text)
+		return append(b, caller.CredentialHash(text)...)
 	}
 	const hex = "0123456789ABCDEF"
 	for i := range len(text) {
@@ -70,9 +69,4 @@ func appendText(b []byte, text string, end byte) []byte {
 		}
 	}
 	return b
-}
-
-func appendHash(b []byte, text string) []byte {
-	sum := sha256.Sum256([]byte(text))
-	return base64.RawURLEncoding.AppendEncode(b, sum[:18])
 }

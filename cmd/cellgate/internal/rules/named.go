@@ -22,16 +22,17 @@ type NamedPolicy struct {
 var policyName = regexp.MustCompile(`^([a-z0-9_.-]{1,64})(?::([a-z0-9_.-]{1,64}))?$`)
 
 // Call returns the identity and the policy, without a cost, for a descriptor that meets the rule. The
-// identity is an entry's value as [Set.Stored] gives it, so that support can look it up.
-func (r *Rule) Call(entries []Entry, origins []Origin) (id string, policy limiter.Policy) {
+// identity is an entry's value as [Set.Stored] gives it, so that support can look it up. The plan is as it
+// was sent: the store knows no plan by the hash of a header such as X-Auth-Plan.
+func (r *Rule) Call(sent, stored []Entry, origins []Origin) (id string, policy limiter.Policy) {
 	p := r.Named
-	if id = entries[p.idLevel].Value; r.levels[p.idLevel].shared {
+	if id = stored[p.idLevel].Value; r.levels[p.idLevel].shared {
 		id = r.levels[p.idLevel].value
 	}
 	policy = r.policy()
 	// The address that stands in for a missing header is no plan.
 	if p.planLevel >= 0 && (origins == nil || origins[p.planLevel] != Missing) {
-		policy.Plan = entries[p.planLevel].Value
+		policy.Plan = sent[p.planLevel].Value
 	}
 	return id, policy
 }

@@ -27,7 +27,7 @@ func TestIdentityAndPlanOfAPolicy(t *testing.T) {
 		},
 	} {
 		set, entries := compile(t, nested(c.rule, c.extension)), []Entry{{"plan", "Gold"}, {"user", "Ada {1}"}}
-		id, policy := set.Domain("d").Match(entries).Call(entries, nil)
+		id, policy := set.Domain("d").Match(entries).Call(entries, entries, nil)
 		var fallback []any
 		for _, lim := range policy.Fallback {
 			fallback = append(fallback, lim.Name, lim.Count)

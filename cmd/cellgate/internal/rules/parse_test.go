@@ -129,7 +129,7 @@ func TestFaults(t *testing.T) {
 		{"domain: d\ndescriptors:\n  - value: v", "3: the descriptor has no key"},
 		{"domain: d\ndescriptors:\n  - key: k\n  - key: k", `4: the descriptor "k" is at a.yaml:3 too`},
 		{"domain: d\nmetadata: {cellserver: {burst: 1}}", "2: metadata.cellserver belongs to a descriptor"},
-		{inRule("descriptors: [{key: a, value: b}, {key: a, value: b}]"), `4: the descriptor "a_b" is at a.yaml:4 too`},
+		{inRule("descriptors: [{key: a, value: b}, {key: a, value: b}]"), `4: the descriptor "a" is at a.yaml:4 too`},
 		{inRule("colour: red"), `4: unknown key "colour" in a descriptor, which has descriptors,`},
 		{inRule("\u00a0value: v"), `4: unknown key "\u00a0value"`},
 		{inRule("value: [a]"), "4: value must be a single value"},

@@ -16,7 +16,8 @@ import (
 type Set struct {
 	domains map[string]*Domain
 	checked []*Domain // those with a check section
-	hashed  hashedKeys
+
+	hashedEverywhere hashings
 
 	keptBytes, parseBytes int64 // of all files, and of the largest
 
@@ -36,18 +37,18 @@ type Domain struct {
 	file     string // the first that has the domain
 	position string // of the domain in that file
 	top      level
-	hashed   hashedKeys // those of the Set
+	hashed   hashedKeys
 }
 
 // Compile joins files. Several may have the same domain only if mergeDomains is set.
 func Compile(files []*File, mergeDomains bool) (*Set, error) {
-	s := &Set{domains: map[string]*Domain{}, hashed: hashedKeys{}}
+	s := &Set{domains: map[string]*Domain{}, hashedEverywhere: hashings{}}
 	var faults []error
 	for _, f := range files {
 		d := s.domains[f.domain]
 		switch {
 		case d == nil:
-			d = &Domain{Name: f.domain, file: f.name, position: f.position, hashed: s.hashed}
+			d = &Domain{Name: f.domain, file: f.name, position: f.position, hashed: hashedKeys{hashings{}, s.hashedEverywhere}}
 			s.domains[f.domain] = d
 		case !mergeDomains:
 			faults = append(faults, fmt.Errorf("%s: the domain %q is in %s too; --merge-domains allows that", f.position, f.domain, d.file))
@@ -63,7 +64,7 @@ func Compile(files []*File, mergeDomains bool) (*Set, error) {
 		} else if f.check != nil {
 			d.Check, s.checked = f.check, append(s.checked, d)
 		}
-		maps.Copy(s.hashed, f.hashed)
+		d.hashed.addFile(f)
 		s.Warnings = append(s.Warnings, f.warnings...)
 		s.keptBytes, s.parseBytes = s.keptBytes+f.keptBytes, max(s.parseBytes, f.parseBytes)
 	}
@@ -72,7 +73,7 @@ func Compile(files []*File, mergeDomains bool) (*Set, error) {
 	}
 	for _, name := range s.Domains() {
 		d := s.domains[name]
-		s.hashed.hideValues(&d.top, name, d.Check.defaults())
+		d.hashed.hideValues(&d.top, name, d.Check.defaults())
 		s.Warnings = append(s.Warnings, d.warnings()...)
 	}
 	for _, d := range s.checked {

@@ -13,37 +13,23 @@ type Origin uint8
 
 // The values of Origin.
 const (
-	Sent    Origin = iota // from a header or from Envoy: it may be a credential or an IPv6 address
+	Sent    Origin = iota // from a credential header or from Envoy: it may be a credential or an IPv6 address
+	Plain                 // from another header: it may be an IPv6 address
 	Derived               // from the request's address, path, method or host, or a fixed value: it may be hashed
 	Default               // it stands in for an absent header, and is stored as it is
 	Missing               // the header is absent and has no default, so the value is the client's address
 )
-
-// credentialHeaders are hashed whatever the rules say, and so are descriptor keys of these names.
-var credentialHeaders = []string{"Authorization", "Proxy-Authorization", "Cookie", "X-Api-Key"}
-
-func isCredentialHeader(name string) bool {
-	return slices.ContainsFunc(credentialHeaders, func(header string) bool {
-		return len(header) == len(name) && strings.EqualFold(header, name)
-	})
-}
-
-// hashedKeys are the descriptor keys that any file of a Set hashes. The same credential can reach
-// cellgate through /check, /json and gRPC, and under several rules, so a key is hashed everywhere or nowhere.
-type hashedKeys map[string]bool
-
-func (h hashedKeys) has(key string) bool { return h[key] || isCredentialHeader(key) }
 
 // stored returns what is stored for the value of an entry. isNamed says that a rule has this very value.
 func (h hashedKeys) stored(e Entry, origin Origin, isNamed bool) string {
 	if e.Value == "" || origin == Default || origin == Missing {
 		return e.Value
 	}
-	if origin == Sent && !isNamed {
+	if origin != Derived && !isNamed {
 		e.Value = networkOf(e.Value)
 	}
-	if h.has(e.Key) {
-		return hashOf(e.Value)
+	if h.hashes(e, origin) {
+		return caller.CredentialHash(e.Value)
 	}
 	return e.Value
 }
@@ -55,7 +41,11 @@ func (h hashedKeys) find(l *level, e Entry) *node {
 	if n != nil && n.value == e.Value {
 		return n
 	}
-	if stored := h.stored(e, Sent, false); stored != e.Value {
+	for _, origin := range [...]Origin{Sent, Plain} {
+		stored := h.stored(e, origin, false)
+		if stored == e.Value {
+			break // what is not changed as Sent is not changed as Plain
+		}
 		if named := l.written(Entry{e.Key, stored}); named != nil {
 			return named
 		}
@@ -66,8 +56,12 @@ func (h hashedKeys) find(l *level, e Entry) *node {
 // Stored returns a descriptor's entries as they may be stored and shown: credentials as hashes, and IPv6
 // addresses as their /64. rule is the one that the entries have met, or nil. origins is nil if all values
 // are Sent. The result may be entries itself, and must not be passed to Match or Stored again.
-func (s *Set) Stored(entries []Entry, origins []Origin, rule *Rule) []Entry {
-	return s.hashed.storedEntries(entries, origins, rule)
+func (s *Set) Stored(domain string, entries []Entry, origins []Origin, rule *Rule) []Entry {
+	hashed := hashedKeys{everywhere: s.hashedEverywhere}
+	if d := s.domains[domain]; d != nil {
+		hashed = d.hashed
+	}
+	return hashed.storedEntries(entries, origins, rule)
 }
 
 func (h hashedKeys) storedEntries(entries []Entry, origins []Origin, rule *Rule) []Entry {
@@ -96,18 +90,13 @@ func (h hashedKeys) storedEntries(entries []Entry, origins []Origin, rule *Rule)
 func (h hashedKeys) hideValues(l *level, path string, defaults map[Entry]bool) {
 	for _, n := range l.nodes {
 		isExact := n.value != "" && !strings.Contains(n.value, "*")
-		n.hidden = isExact && h.has(n.key) && !defaults[Entry{n.key, n.value}]
+		n.hidden = isExact && h.hashes(Entry{n.key, n.value}, Sent) && !defaults[Entry{n.key, n.value}]
 		own := path + "." + n.shown().label()
 		if n.rule != nil && n.rule.Path != own {
 			n.rule.Path = own
 		}
 		h.hideValues(&n.children, own, defaults)
 	}
-}
-
-func hashOf(text string) string {
-	var buffer [hashBytes]byte
-	return string(appendHash(buffer[:0], text))
 }
 
 // clientRanges are where IPv6 addresses of clients lie. An ID such as 12::34 is outside of them.

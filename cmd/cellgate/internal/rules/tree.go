@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/cellserver/cellserver/internal/rule/caller"
 )
 
 // A node is a descriptor of a file.
@@ -22,7 +24,7 @@ func (n *node) label() string { return Entry{n.key, n.value}.label() }
 // shown returns the node's key and value as metrics and logs may show them.
 func (n *node) shown() Entry {
 	if n.hidden {
-		return Entry{n.key, hashOf(n.value)}
+		return Entry{n.key, caller.CredentialHash(n.value)}
 	}
 	return Entry{n.key, n.value}
 }
@@ -45,7 +47,8 @@ type index struct {
 
 func (l *level) add(n *node) error {
 	if earlier := l.written(Entry{n.key, n.value}); earlier != nil {
-		return fmt.Errorf("%s: the descriptor %q is at %s too", n.position, n.label(), earlier.position)
+		// The error leaves out the value, since any file may yet say that it is a credential.
+		return fmt.Errorf("%s: the descriptor %q is at %s too", n.position, n.key, earlier.position)
 	}
 	l.nodes = append(l.nodes, n)
 	switch {

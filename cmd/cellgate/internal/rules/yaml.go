@@ -23,7 +23,7 @@ type reader struct {
 	file     string
 	faults   []error
 	warnings []string
-	hashed   hashedKeys
+	hashings hashings
 	repeats
 	keptBytes int64 // an estimate of the memory that the rules take
 }
