@@ -36,6 +36,10 @@ func (s *source) identify(to []byte) ([]byte, *role) {
 		if s.keyHeader != "" {
 			key = []byte(caller.FieldValue(s.keyHeader, string(key)))
 		}
+		if s.isKeySecret && !isRedacted(string(key)) { // a warning looks for that placeholder
+			s.log.HasHashes = true
+			return append(to, caller.CredentialHash(string(key))...), &s.key
+		}
 		return appendCaller(to, key, s.proxies), &s.key
 	case o.WithoutKey == Shared:
 		return append(to, NoKey...), &s.key

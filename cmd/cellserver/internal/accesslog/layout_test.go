@@ -20,7 +20,7 @@ func requests(lines ...string) (log string) {
 }
 
 const (
-	keyless = "ts,ip,key\n1773489600,1.2.3.4,\n1773489600,1.2.3.4,k\n"
+	keyless = "ts,ip,user\n1773489600,1.2.3.4,\n1773489600,1.2.3.4,k\n"
 	admin   = `{"ts":1773489500,"logger":"admin","address":"localhost:2019"}` + "\n"
 )
 
@@ -47,13 +47,13 @@ var choices = []struct {
 	{Options{Proxies: trusting("10.0.0.0/8 7.7.7.0/24")}, proxied("10.0.0.1", "6.6.6.6, 192.168.0.1, 7.7.7.7"), "192.168.0.1@0s*1"},
 	{Options{By: "extra1", Proxies: trusting("10.0.0.0/8")}, proxied("1.2.3.4", "6.6.6.6"), "1.2.3.4@0s*1"},
 
-	{Options{By: "key"}, keyless, "1.2.3.4@0s*1 k@0s*1"},
-	{Options{By: "key", WithoutKey: Skipped}, keyless, "k@0s*1 !2+1"},
-	{Options{By: "key", WithoutKey: Shared}, keyless, "(no key)@0s*1 k@0s*1"},
+	{Options{By: "user"}, keyless, "1.2.3.4@0s*1 k@0s*1"},
+	{Options{By: "user", WithoutKey: Skipped}, keyless, "k@0s*1 !2+1"},
+	{Options{By: "user", WithoutKey: Shared}, keyless, "(no key)@0s*1 k@0s*1"},
 	{Options{OneCaller: true}, "ts,n\n1773489600,1", "(everyone)@0s*1"},
 	{Options{By: "authorization"}, `{"ts":1773489600,"headers":{"Authorization":"bearer  k"}}` + "\n" + `{"ts":1773489600,"headers":{"authorization":"Bearer k"}}`,
-		"Bearer k@0s*1 Bearer k@0s*1"},
-	{Options{By: "X-Api-Key"}, `{"ts":1773489600,"http_x_api_key":"k"}`, "k@0s*1"},
+		caller.CredentialHash("Bearer k") + "@0s*1 " + caller.CredentialHash("Bearer k") + "@0s*1"},
+	{Options{By: "X-Api-Key"}, `{"ts":1773489600,"http_x_api_key":"k"}`, caller.CredentialHash("k") + "@0s*1"},
 
 	{Options{Paths: []string{"/login"}}, requests("GET //login", "GET /a/../%4cogin", `GET /a\x5C..\\login`, "GET http://h/login", "GET /a?/login", "-"),
 		"u0@0s*1 u1@0s*1 u2@0s*1 u3@0s*1"},

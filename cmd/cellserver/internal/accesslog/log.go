@@ -105,6 +105,7 @@ type Log struct {
 	By         []string // the fields that have named callers
 	LacksZone  bool     // some times had no zone, and were taken as UTC
 	LacksStart bool     // some times may be those of a request's end
+	HasHashes  bool     // some callers are named by the hash of a credential
 	Keyless    int64    // calls that count although they lack the field of Options.By
 	Forwarded  int64    // calls whose caller a proxy has named
 	Durations  []string // the fields that were subtracted from times

@@ -35,6 +35,7 @@ type source struct {
 	strayByte    string  // where the file's start first shows another encoding than UTF-8, if it has no layout
 	isSeeking    bool    // a field that the user has named is still missing
 	keyHeader    string  // the header that has the key, if that has several spellings
+	isKeySecret  bool    // the key is a credential, so its hash names the caller
 
 	reading              Reading
 	taken, skipped, left int64 // lines with a call, with a fault, and not selected
@@ -181,6 +182,7 @@ func (s *source) seek() {
 		r.seek(s.in.fields, s.log.names)
 	}
 	s.isSeeking = s.firstMissing() != nil
+	s.isKeySecret = caller.IsCredentialName(s.key.name)
 	for _, header := range []string{"authorization", "host"} {
 		if s.key.name != "" && s.log.names.of(s.key.name).isOneOf(header) {
 			s.keyHeader = header

@@ -2,11 +2,14 @@ package replay
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
 	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/policy/plansync"
+	"github.com/cellserver/cellserver/internal/rule/caller"
 	"github.com/cellserver/cellserver/internal/sys/bounded"
 )
 
@@ -76,6 +79,14 @@ func readPlans(call *cli.Call, set *policy.Set) (map[string]policy.Assignments, 
 	plans, err := plansync.ReadAssignments(file, columns, set.Plans)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file.Name(), err)
+	}
+	if call.Has("by") {
+		// If that field has credentials, the file may name a caller by its hash, as for cellgate, or by the value.
+		for _, name := range slices.Collect(maps.Keys(plans)) {
+			if hash := caller.CredentialHash(name); plans[hash] == nil {
+				plans[hash] = plans[name]
+			}
+		}
 	}
 	return plans, nil
 }

@@ -79,18 +79,18 @@ func TestSuggestionsHold(t *testing.T) {
 }
 
 func TestOutput(t *testing.T) {
-	log := strings.Repeat(`{"ts":1773489601,"ip":"10.0.0.1","api_key":"<img src=x>\u001b[2J"}
-{"ts":1783489601,"ip":"10.0.0.1","api_key":"b"}
+	log := strings.Repeat(`{"ts":1773489601,"ip":"10.0.0.1","agent":"<img src=x>\u001b[2J"}
+{"ts":1783489601,"ip":"10.0.0.1","agent":"b"}
 `, 10)
 	path, policies := filepath.Join(t.TempDir(), "page.html"), fileWith(t, "api day 5/day shadow\n")
 	for want, args := range map[string][]string{
 		"an API key with --by":                              nil,
-		"all 10/1m 9 10 60 0 0":                             {"--by=api_key", "--headroom=0"},
-		"all 20/1m 19 20 60 0 0":                            {"--by=api_key"},
+		"all 10/1m 9 10 60 0 0":                             {"--by=agent", "--headroom=0"},
+		"all 20/1m 19 20 60 0 0":                            {"--by=agent"},
 		"with headroom for 50% more":                        {"--headroom=50%"},
 		"20 calls from 1 caller (JSON":                      {"--one-caller"},
 		"caller ip 10.0.0.1 time ts 1773489601 path (none)": nil,
-		"would refuse 14 calls (70%) of 2 callers":          {"--by=api_key", "--rule=3/1m"},
+		"would refuse 14 calls (70%) of 2 callers":          {"--by=agent", "--rule=3/1m"},
 		"day (shadow: these pass) 10 1":                     {"--policy-file", policies},
 	} {
 		out, err := replayed(t, log, append(args, "--html", path)...)
@@ -185,10 +185,10 @@ func TestWarningsComeFirst(t *testing.T) {
 }
 
 func TestPageHidesKeys(t *testing.T) {
-	log := strings.Repeat(`{"ts":1773489601,"ip":"203.0.113.7","key":"k_SECRET","user":"sk_live_SECRET_0123","tenant":"acme",`+
+	log := strings.Repeat(`{"ts":1773489601,"ip":"203.0.113.7","code":"k_SECRET","user":"sk_live_SECRET_0123","tenant":"acme",`+
 		`"uri":"/bot0123456789SECRET/a?key=SECRET"}`+"\n", 30)
 	path := filepath.Join(t.TempDir(), "page.html")
-	for by, want := range map[string]string{"key": ">k_…", "user": ">sk_l…", "tenant": ">acme<", "ip": ">203.0.113.7<", "uri": ">/bot…"} {
+	for by, want := range map[string]string{"code": ">k_…", "user": ">sk_l…", "tenant": ">acme<", "ip": ">203.0.113.7<", "uri": ">/bot…"} {
 		for _, option := range []string{"--count=5", "--rule=1/1m"} {
 			out, err := replayed(t, log, "--by", by, option, "--html", path)
 			page, _ := os.ReadFile(path)

@@ -126,6 +126,9 @@ func (r *replay) notes() []string {
 	if l.Keyless > 0 && l.Options.WithoutKey == "" {
 		add("%s without %s counted by address, as in the middleware and cellgate. To leave such calls out, use --without-key skip.", describe.Plural(l.Keyless, "call"), l.Options.By)
 	}
+	if l.HasHashes {
+		add("%s may hold credentials, so its values are shown as their hashes, as in cellgate.", l.Options.By)
+	}
 	if r.plans != nil {
 		var found int64
 		for _, name := range l.Callers {
