@@ -54,7 +54,7 @@ var stringRows = []*Command{
 		Arguments: append(arguments("key"), Argument{Name: "increment", Type: "double"})},
 	{Name: "increx", Arity: -2, Flags: Write | DenyOOM | Fast, Categories: inString, Keys: oneKey(RW | Reads | Updates),
 		Group: "string", Since: "8.8.0", Summary: "Adds to a counter if the sum is within bounds, and sets its expiry.",
-		Arguments: arguments("key", "[increment=BYFLOAT float|BYINT integer]", "[SATURATE]", "[LBOUND lowerbound]", "[UBOUND upperbound]",
+		Arguments: arguments("key", "[condition=NX|XX]", "[increment=BYFLOAT float|BYINT integer]", "[SATURATE]", "[LBOUND lowerbound]", "[UBOUND upperbound]",
 			"[expiration=EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|PERSIST]", "[ENX]")},
 }
 

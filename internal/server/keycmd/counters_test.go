@@ -56,6 +56,26 @@ func TestIncrEX(t *testing.T) {
 	})
 }
 
+// TestIncrEXConditions has the replies and events of Valkey 9.2.
+func TestIncrEXConditions(t *testing.T) {
+	newFixture(t).run([]step{
+		{"INCREX k XX EX 60", "[0 0]", ""},
+		{"INCREX k XX BYFLOAT 1.5", `["0" "0"]`, ""},
+		{"INCREX k XX LBOUND 5 SATURATE", "[0 0]", ""},
+		{"EXISTS k", "0", ""},
+		{"INCREX k nx BYINT 5", "[5 5]", "incrby k"},
+		{"INCREX k NX EX 60", "[5 0]", ""},
+		{"INCREX k NX PXAT 1", "[5 0]", ""},
+		{"INCREX k BYFLOAT 1.5 UBOUND 2 SATURATE NX", `["5" "0"]`, ""},
+		{"TTL k", "-1", ""},
+		{"INCREX k XX", "[6 1]", "incrby k"},
+		{"INCREX k XX BYFLOAT 0.5", `["6.5" "0.5"]`, "incrbyfloat k"},
+		{"INCREX k NX", notInteger, ""},
+		{"INCREX k NX XX", syntax, ""},
+		{"INCREX k XX XX", syntax, ""},
+	})
+}
+
 func TestCountersAllocateNothing(t *testing.T) {
 	f := newFixture(t)
 	f.Config().NotifyKeyspaceEvents = ""

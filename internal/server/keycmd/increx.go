@@ -12,7 +12,7 @@ import (
 	"github.com/cellserver/cellserver/resp"
 )
 
-// This file has INCREX, with the checks of Redis 8.8 in their order.
+// This file has INCREX, with the checks of Redis 8.8 in their order. NX and XX are Valkey 9.2's.
 
 const errBoundsCross = argv.ReplyError("ERR LBOUND can't be greater than UBOUND")
 
@@ -26,11 +26,18 @@ type increxOptions struct {
 	hasIncrement, hasLower, hasUpper  bool
 	saturate, onlyIfNoExpiry, isGiven bool   // SATURATE, ENX, and whether there is an expiry
 	at                                moment // that expiry
+	onlyIfMissing, onlyIfLive         bool   // NX, XX
 }
 
-// increx answers INCREX key [BYFLOAT x | BYINT n] [SATURATE] [LBOUND l] [UBOUND u] [EX seconds |
+// declines reports whether NX or XX rules out a change of the key.
+func (o *increxOptions) declines(old operand) bool {
+	return (o.onlyIfMissing && old.live) || (o.onlyIfLive && !old.live)
+}
+
+// increx answers INCREX key [NX | XX] [BYFLOAT x | BYINT n] [SATURATE] [LBOUND l] [UBOUND u] [EX seconds |
 // PX milliseconds | EXAT seconds | PXAT milliseconds | PERSIST] [ENX] with the value and what was
 // added to it. A sum that is out of bounds changes nothing, or with SATURATE becomes the bound.
+// A call that NX or XX declines changes nothing either.
 func increx(env *Env, c Call, w *resp.Writer) {
 	o := increxOptions{byInt: 1}
 	err := o.parse(c.Args[2:])
@@ -60,6 +67,8 @@ func (o *increxOptions) parse(words [][]byte) (err error) {
 			o.saturate, used = true, 1
 		case !o.onlyIfNoExpiry && argv.Is(word, "ENX"):
 			o.onlyIfNoExpiry, used = true, 1
+		case !o.onlyIfMissing && !o.onlyIfLive && (argv.Is(word, "NX") || argv.Is(word, "XX")):
+			o.onlyIfMissing, o.onlyIfLive, used = argv.Is(word, "NX"), argv.Is(word, "XX"), 1
 		case o.expiry == "":
 			used = o.parseExpiry(words, "PERSIST")
 		default:
@@ -140,7 +149,7 @@ func (env *Env) increxInteger(c Call, o *increxOptions, w *resp.Writer) error {
 		result = lower
 	}
 	switch {
-	case (wraps || result != sum) && !o.saturate:
+	case o.declines(old), (wraps || result != sum) && !o.saturate:
 		result = n
 	case (result-n < 0) != (result < n):
 		return argv.ReplyError("ERR applied increment would overflow")
@@ -182,7 +191,7 @@ func (env *Env) increxFloat(c Call, o *increxOptions, w *resp.Writer) error {
 	default:
 		isOut = false
 	}
-	isRefused := isOut && !o.saturate
+	isRefused := o.declines(old) || (isOut && !o.saturate)
 	if isRefused {
 		result = x
 	}
