@@ -64,6 +64,7 @@ var appliedCommands = byName(append(unappliedRows(),
 	&appliedCommand{"persist", 2, removesSelected, (*Applier).persist},
 	&appliedCommand{"delex", 2, removesSelected, (*Applier).delFirst},
 	&appliedCommand{"delifeq", 2, removesSelected, (*Applier).delFirst},
+	&appliedCommand{"bless", 3, removesSelected, (*Applier).bless},
 	&appliedCommand{"restore-asking", 4, writesSelected, (*Applier).restore},
 )...)
 
@@ -224,7 +225,8 @@ func (a *Applier) restore(words [][]byte, at Times) (Outcome, error) {
 	}
 	a.remove(a.db, key)
 	tooLong := err == ErrStringTooLong && a.keepsPlain()
-	if tooLong {
+	isBitmap := err == ErrNotString && a.keepsPlain() && isBitmapPayload(words[3])
+	if tooLong || isBitmap {
 		a.Shadow.leaveOut(a.db, key, expiry)
 	}
 	switch {
@@ -242,6 +244,9 @@ func (a *Applier) del(words [][]byte, _ Times) (Outcome, error) {
 	}
 	return Applied, nil
 }
+
+// bless handles BLESS SET and BLESS CLEAR, which change no value. Eviction follows its own rule here.
+func (a *Applier) bless([][]byte, Times) (Outcome, error) { return Applied, nil }
 
 func (a *Applier) flushDB([][]byte, Times) (Outcome, error) {
 	a.flush(a.db)

@@ -54,6 +54,8 @@ func (l *Loaded) rdb(path string, file vfs.File, options LoadOptions, sink Sink)
 	if at, ok := errors.AsType[*offsetError](err); ok {
 		damage := &DamageError{File: path, Offset: at.offset, Reason: at.reason.Error(), Advice: adviceDamage}
 		switch {
+		case errors.Is(err, errForklessResync):
+			damage.Advice, damage.later = adviceSave, true
 		case errors.Is(err, errUnknownKind):
 			damage.Advice, damage.later = adviceLater, true
 		case errors.Is(err, errClock):

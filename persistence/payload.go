@@ -14,9 +14,9 @@ const (
 	payloadFooterBytes = 2 + 8
 	// payloadVersion is Redis 7.0's. Receivers accept every version up to their own.
 	payloadVersion = 10
-	// maxPayloadVersion is the newest version whose strings are known to look the same, that of Redis 8.10. Since version 9,
+	// maxPayloadVersion is the newest version whose strings are known to look the same, that of Redis 8.12. Since version 9,
 	// Valkey counts from minValkeyVersion.
-	maxPayloadVersion = 15
+	maxPayloadVersion = 17
 	minValkeyVersion  = 80
 	maxValkeyVersion  = 81
 )
@@ -60,7 +60,7 @@ func appendFooter(dst []byte, start int) []byte {
 	return binary.LittleEndian.AppendUint64(dst, updateCRC(0, dst[start:]))
 }
 
-// ParsePayload reads a payload written by AppendPayload, by any Redis up to 8.10 or by Valkey up to 9.2, for a limiter key that
+// ParsePayload reads a payload written by AppendPayload, by any Redis up to 8.12 or by Valkey up to 9.2, for a limiter key that
 // expires at expiryMillis, which is [NoExpiry] if it never does. If the key has expired, the TAT is 0, whatever the payload
 // held. The errors are ErrPayload and those for other keys.
 func ParsePayload(payload []byte, expiryMillis, nowNanos int64) (tatNanos int64, err error) {
@@ -104,14 +104,8 @@ func ParseStringPayload(payload []byte, maxBytes int) (value []byte, err error) 
 	if !known || binary.LittleEndian.Uint64(footer[2:]) != updateCRC(0, payload[:len(payload)-8]) {
 		return nil, ErrPayload
 	}
-	// The buffer needs room for the value and for the read that finds its end, and no more.
-	in := &rdbInput{source: bytes.NewReader(payload[:end]), buf: make([]byte, min(end+1, inputBytes)), refilled: func(int64) error { return nil }}
-	kind, err := in.byte()
-	if err == nil && kind == opKeyMetadata {
-		if err = in.skipKeyMetadata(); err == nil {
-			kind, err = in.byte()
-		}
-	}
+	in := payloadInput(payload)
+	kind, err := in.payloadType()
 	if err != nil {
 		return nil, ErrPayload
 	}
@@ -126,6 +120,30 @@ func ParseStringPayload(payload []byte, maxBytes int) (value []byte, err error) 
 		return nil, ErrStringTooLong
 	}
 	return value, nil
+}
+
+// isBitmapPayload reports whether a payload, which ParseStringPayload has refused as no string, holds a typeBitmap.
+func isBitmapPayload(payload []byte) bool {
+	kind, err := payloadInput(payload).payloadType()
+	return err == nil && kind == typeBitmap
+}
+
+// payloadInput reads a payload without its footer.
+func payloadInput(payload []byte) *rdbInput {
+	body := payload[:len(payload)-payloadFooterBytes]
+	// The buffer needs room for the value and for the read that finds its end, and no more.
+	return &rdbInput{source: bytes.NewReader(body), buf: make([]byte, min(len(body)+1, inputBytes)), refilled: func(int64) error { return nil }}
+}
+
+// payloadType reads the type of a payload's value.
+func (in *rdbInput) payloadType() (kind byte, err error) {
+	if kind, err = in.byte(); err != nil || kind != opKeyMetadata {
+		return kind, err
+	}
+	if err = in.skipKeyMetadata(); err != nil {
+		return 0, err
+	}
+	return in.byte()
 }
 
 // IsNotTATReply reports whether another server has refused RESTORE because it keeps only TATs. Such a reply has

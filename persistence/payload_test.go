@@ -50,6 +50,8 @@ func TestParsePayloadRefuses(t *testing.T) {
 		want    error
 	}{
 		{payload(1, tat), nil},
+		{payload(17, tat), nil}, // Redis 8.12
+		{payload(17, "\x21\x01\x03abc"), ErrNotTAT},
 		{payload(maxPayloadVersion, tat), nil},
 		{payload(maxPayloadVersion+1, tat), ErrPayload},
 		{payload(minValkeyVersion-1, tat), ErrPayload},

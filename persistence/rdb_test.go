@@ -247,6 +247,11 @@ func TestReaderPassesOver(t *testing.T) {
 		{"array with a cursor", "\x1c\x01k\x01\x01\x81\xff\xff\xff\xff\xff\xff\xff\xfe\x07\x03\xc0\x05", otherTypes},
 		{"hash of a template", "\xf2\x05\x02\x06field1\x06field2\x1e\x01k\x03abc", otherTypes},
 		{"hash of a template as array", "\xf2\x05\x02\x06field1\x06field2\x20\x01k\x05\xc0\x01\x01v", otherTypes},
+		{"bitmap", "\x21\x01k\x80\x00\x10\x00\x00\x03abc", otherTypes},
+		{"set listpack with expiry", "\x22\x01k12345678\x03abc", otherTypes},
+		{"set with member expiry", "\x23\x01k12345678\x02\x00\x01a\x40\x80\xc0\x05", otherTypes},
+		{"blessing", "\xf1", nil},
+		{"blessing of another type, with metadata", expiry + "\xf1\xf3\x01\x01\x02\x03\x04\x00\x01\x01k\x01\x01a", otherTypes},
 		{"key metadata", "\xf3\x02\x01\x02\x03\x04\x02\x05\x05\x03abc\x00\x05\x06\x07\x08\x00", nil},
 		{"key metadata of another type", "\xf3\x01\x01\x02\x03\x04\x00\x01\x01k\x01\x01a", otherTypes},
 		{"hash with field expiry of old", "\x16\x01k\x01\x05\x01f\x01v", otherTypes},
@@ -377,21 +382,32 @@ func TestReaderReadsValkey(t *testing.T) {
 	before, after := entryOf("before", later), entryOf("after", later)
 	name := strings.Repeat("n", 40)
 	for item, skipped := range map[string]int64{
-		"\xf3\x28" + name + "\x02\x00\x40\x80\x42\x00\x42\x01": 0, // slot import
-		"\xf3\xc3\x05\x28\x00n\xe0\x1e\x00\x00":                0,
-		"\xf4\x01\x02\x03":                                     0,
-		"\x16\x01h\x02\x01f\x01v12345678\x01g\xc0\x0512345678": 1,
-		"\x15\x01k\x00\x01\x01\x01\x01\x01\x01\x01\x01\x00":    1,
+		"\xf3\x28" + name + "\x02\x00\x40\x80\x42\x00\x42\x01":              0, // slot import
+		"\xf3\xc3\x05\x28\x00n\xe0\x1e\x00\x00":                             0,
+		"\xf4\x01\x02\x03":                                                  0,
+		"\x16\x01h\x02\x01f\x01v12345678\x01g\xc0\x0512345678":              1,
+		"\x15\x01k\x00\x01\x01\x01\x01\x01\x01\x01\x01\x00":                 1,
+		"\x17\x01k\x02\x01a\x01\x01f\x01v\x02ab\x02\x01f\x01v\x01g\xc0\x05": 1, // path hash
 	} {
 		entries, found, _, err := readAll(valkeyFile(before+item+after), RDBOptions{NowNanos: now})
 		if err != nil || len(entries) != 2 || found.skipped() != skipped {
 			t.Errorf("%q: %v, %+v, %v", item, entries, found, err)
 		}
 	}
-	for _, item := range []string{"\x17\x01k\x03abc", "\x1a\x01k\x00", "\xf2\x05\x01\x01f"} { // Redis's
+	for _, item := range []string{"\x18\x01k12345678\x00", "\x1a\x01k\x00", "\x21\x01k\x01\x01a", "\xf1", "\xf2\x05\x01\x01f"} { // Redis's
 		if _, _, _, err := readAll(valkeyFile(before+item+after), RDBOptions{}); !errors.Is(err, errUnknownKind) {
 			t.Errorf("%q: %v", item, err)
 		}
+	}
+}
+
+// TestBlessedEntryKeepsItsExpiry: the opcode stands between the expiry and the entry.
+func TestBlessedEntryKeepsItsExpiry(t *testing.T) {
+	plain := entryOf("k", later)
+	typeAt := 1 + millisTimeBytes
+	entries, _, _, err := readAll(rdbFile(17, plain[:typeAt], byte(opNoEviction), plain[typeAt:]), RDBOptions{NowNanos: now, Strict: true})
+	if want := []entry{{0, "k", later}}; err != nil || fmt.Sprint(entries) != fmt.Sprint(want) {
+		t.Errorf("got %v, %v, want %v", entries, err, want)
 	}
 }
 
@@ -408,6 +424,9 @@ func TestLaterKindsCutAnywhere(t *testing.T) {
 		"template":      rdbFile(15, "\xf2\x05\x02\x06field1\x06field2\x1e\x01k\x03abc\x20\x01k\x05\xc0\x01\x01v"),
 		"key metadata":  rdbFile(13, "\xf3\x01\x01\x02\x03\x04\x02\x05\x05\x03abc\x04abcdefgh\x00\x00\x01k\x131999999999999999999"),
 		"Valkey's hash": valkeyFile("\x16\x01h\x01\x01f\x01v12345678"),
+		"bitmap":        rdbFile(17, "\xf1\x21\x01k\x40\x80\x03abc"),
+		"expiring sets": rdbFile(17, "\x22\x01k12345678\x03abc\x23\x01l12345678\x01\x40\x80\x01a"),
+		"path hash":     valkeyFile("\x17\x01k\x01\x01a\x01\x01f\x01v"),
 		"slot import":   valkeyFile("\xf3\x28" + strings.Repeat("n", 40) + "\x01\x00\x42\x00"),
 	}
 	for name, file := range kinds {

@@ -11,6 +11,8 @@ import (
 
 // Opcodes take the place of a value's type, and are followed by the fields listed here. The types of values count up from 0.
 const (
+	opNoEviction         = 0xf1 // Redis 8.12: the next entry was given to BLESS; no fields
+	opCommand            = 0xf2 // Valkey 9.2: a write during a forkless resync, only for a replica that offers to apply it
 	opTemplate           = 0xf2 // Redis 8.10: a template of hashes: its number, and its fields
 	opKeyMetadata        = 0xf3 // Redis 8.6: of the next entry: class of 4 bytes and module fields, for each class
 	opSlotImport         = 0xf3 // Valkey 9: name, ranges of slots

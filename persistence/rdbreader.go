@@ -63,7 +63,7 @@ type rdbReader struct {
 // such entries, so a file that a fault has filled with zeros would otherwise fill the memory.
 const maxEmptyKeys = 1 << 16
 
-// ReadRDB reads an RDB file written by Redis up to 8.10 (versions 1 to 15) or Valkey up to 9.1 (version 80), or by a later one
+// ReadRDB reads an RDB file written by Redis up to 8.12 (versions 1 to 17) or Valkey up to 9.2 (80 and 81), or by a later one
 // that uses only what those know, and gives each entry to the sink. ReadRDB returns what it
 // found and the length of the file, which may be less than source holds, because the old form of log continues after it.
 //
@@ -195,7 +195,11 @@ func (r *rdbReader) laterItem(op byte) error {
 		return r.in.skipKeyMetadata()
 	case op == opTemplate && !r.valkey:
 		return r.template()
-	case op >= opTemplate:
+	case op == opCommand && r.valkey:
+		return errForklessResync
+	case op == opNoEviction && !r.valkey:
+		return nil // eviction follows its own rule here
+	case op >= opNoEviction:
 		return unknownKind("opcode", op)
 	}
 	err := r.entry(op)
@@ -340,6 +344,9 @@ func (r *rdbReader) entry(kind byte) error {
 		if err := r.skipValue(kind); err != nil {
 			return err
 		}
+		if s := r.options.Shadow; kind == typeBitmap && s != nil && r.found.keptPlain && !longKey && !r.inOtherDatabase() {
+			s.leaveOut(int(r.db), name, r.expiryMillis) // or the next SETBIT would make a string of one bit
+		}
 		if r.expiryMillis != NoExpiry && expired(r.expiryMillis, r.options.NowNanos) {
 			r.found.Expired++
 			return nil
@@ -407,10 +414,12 @@ func (r *rdbReader) skipValue(kind byte) error {
 		return r.in.skipValue(kind)
 	}
 	switch {
-	case kind < typeHashFieldTTLOld:
+	case kind < valkeyHashFieldTTL:
 		return r.in.skipValue(kind)
-	case kind == typeHashFieldTTLOld:
+	case kind == valkeyHashFieldTTL:
 		return r.in.repeat(r.in.strings(2), r.in.bytes(millisTimeBytes))
+	case kind == valkeyPathHash:
+		return r.in.repeat(r.in.strings(1), func() error { return r.in.repeat(r.in.strings(2)) })
 	}
 	return unknownKind("a value of type", kind)
 }

@@ -8,8 +8,10 @@ import (
 // errUnknownKind is for data written by a later server. Its length is unknown, so it can't be skipped.
 var errUnknownKind = errors.New("which this version cannot read")
 
-// The types of values, by what they consist of. From 22 on they are Redis's; Valkey 9 has a different type 22, and the types
-// beyond that mean other things there.
+// errForklessResync is for opCommand. A Valkey replica keeps what its master sent as its snapshot, until it saves one.
+var errForklessResync = fmt.Errorf("a command from a forkless resync, %w", errUnknownKind)
+
+// The types of values, by what they consist of. From 22 on they are Redis's; Valkey has its own, below.
 const (
 	typeList             = 1
 	typeSet              = 2
@@ -40,6 +42,15 @@ const (
 	typeArray            = 28 // Redis 8.8
 	typeTemplatePack     = 30 // a hash whose fields are those of a template, Redis 8.10
 	typeTemplateArray    = 32
+	typeBitmap           = 33 // compressed, Redis 8.12. It is no string, but SETBIT works on both.
+	typeSetListpackTTL   = 34 // a set whose members expire, Redis 8.12
+	typeSetMemberTTL     = 35
+)
+
+// Valkey's own types.
+const (
+	valkeyHashFieldTTL = 22 // Valkey 9.0
+	valkeyPathHash     = 23 // Valkey 9.2
 )
 
 // Elements of an array.
@@ -91,7 +102,7 @@ func (in *rdbInput) skipValue(kind byte) error {
 	case typeZipmap, typeListZiplist, typeIntset, typeSortedSetZiplist, typeHashZiplist, typeHashListpack, typeSortedSetPack,
 		typeSetListpack, typeListpackTTLOld:
 		return in.skipStrings(1)
-	case typeListpackTTL:
+	case typeListpackTTL, typeSetListpackTTL:
 		return in.sequence(in.bytes(millisTimeBytes), in.strings(1))
 	case typeList, typeSet, typeQuicklist:
 		return in.repeat(in.strings(1))
@@ -107,6 +118,10 @@ func (in *rdbInput) skipValue(kind byte) error {
 		return in.repeat(in.lengths(1), in.strings(2))
 	case typeHashFieldTTL:
 		return in.sequence(in.bytes(millisTimeBytes), func() error { return in.repeat(in.lengths(1), in.strings(2)) })
+	case typeSetMemberTTL:
+		return in.sequence(in.bytes(millisTimeBytes), func() error { return in.repeat(in.lengths(1), in.strings(1)) })
+	case typeBitmap:
+		return in.sequence(in.lengths(1), in.strings(1))
 	case typeModule:
 		return in.sequence(in.lengths(1), in.skipModuleFields)
 	case typeStream, typeStream2, typeStream3, typeStream4, typeStream5:

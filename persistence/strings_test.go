@@ -35,6 +35,24 @@ func (s *state) show() string {
 	return fmt.Sprint(found.value, " +", found.expiry-nowMs)
 }
 
+// TestBitmapStaysLeftOut: Redis 8.12 sends SETBIT for its compressed bitmaps too. That must not make a string.
+func TestBitmapStaysLeftOut(t *testing.T) {
+	const bitmap = "\x01\x03abc"
+	setBit := respOf("SETBIT k 1 1")
+	dump := payload(17, "\x21"+bitmap)
+	for from, log := range map[string]string{
+		"a snapshot": string(rdbFile(17, "\xfe\x00\x21\x01k", bitmap)) + setBit,
+		"RESTORE":    fmt.Sprintf("*4\r\n$7\r\nRESTORE\r\n$1\r\nk\r\n$1\r\n0\r\n$%d\r\n%s\r\n", len(dump), dump) + setBit,
+	} {
+		s := newState()
+		loaded, err := LoadLog(logOf(t, log), loadOptions, s)
+		must(t, err)
+		if got := s.show(); got != "gone" || loaded.OtherTypes != 1 {
+			t.Errorf("a bitmap from %s, then SETBIT: k is %q with %d keys of other types, want it gone and 1", from, got, loaded.OtherTypes)
+		}
+	}
+}
+
 // TestStringCommands runs each case as a master's stream and as a Redis's log.
 func TestStringCommands(t *testing.T) {
 	full := strings.Repeat("x", MaxStringBytes)
@@ -87,6 +105,11 @@ func TestStringCommands(t *testing.T) {
 		{commands: "SET k $FULLx; DEL k; APPEND k x", want: "x"},
 		{commands: "SET k 1; BITFIELD k SET u8 0 50; INCR k", want: "gone", reported: true},
 		{commands: "SET k 9223372036854775807; INCR k", want: "gone", reported: true},
+		{commands: "SET k v; BITCONVERT k; SETBIT k 1 1", want: "gone", reported: true},
+		{commands: "BITCONVERT k; SETBIT k 1 1", want: "gone", reported: true},
+		{commands: "SET k v; BITROAROP NOT k a; SETBIT k 1 1", want: "gone", reported: true},
+		{commands: "BITCONVERT k; DEL k; SETBIT k 1 1", want: "@", reported: true},
+		{commands: "SET k v; BLESS SET k NO-EVICT; BLESS CLEAR k NO-EVICT", want: "v"},
 		{commands: "SET k v; PFADD k a", want: "gone", reported: true},
 		{commands: "SETEX k 1 v; BITOP NOT k a; SET k w KEEPTTL", want: "w", reported: true},
 		{commands: "SET k v; SUNIONSTORE k a", want: "gone", reported: true},

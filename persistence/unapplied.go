@@ -22,12 +22,12 @@ func unappliedRows() (rows []*appliedCommand) {
 	}
 	// Redis sends the last three as SET or PEXPIREAT, but a log that a tool has made may have them.
 	add(2, func(a *Applier, words [][]byte) { a.lose(words[1]) },
-		"bitfield", "pfadd", "pfcount", "pfmerge", "incrbyfloat", "increx", "getex")
+		"bitconvert", "bitfield", "pfadd", "pfcount", "pfmerge", "incrbyfloat", "increx", "getex")
 	add(3, func(a *Applier, words [][]byte) { a.lose(words[2]) }, "pfdebug")
 	add(3, func(a *Applier, words [][]byte) {
 		a.remove(a.db, words[2]) // with its expiry
 		a.lose(words[2])
-	}, "bitop")
+	}, "bitop", "bitroarop")
 	add(2, func(a *Applier, words [][]byte) { a.remove(a.db, words[1]) },
 		"sunionstore", "sinterstore", "sdiffstore", "zunionstore", "zinterstore", "zdiffstore", "zrangestore", "geosearchstore")
 	add(2, storeOption(2), "sort")
@@ -37,7 +37,7 @@ func unappliedRows() (rows []*appliedCommand) {
 	return rows
 }
 
-// lose deletes a key that is a string at the source, with a value that is unknown here.
+// lose deletes a key that is a string or a bitmap at the source, with a value that is unknown here.
 func (a *Applier) lose(key []byte) {
 	if len(key) > MaxKeyBytes {
 		return

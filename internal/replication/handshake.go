@@ -29,7 +29,7 @@ const (
 
 // valkeyVersion tells a Valkey master which RDB format the replica reads. Without it Valkey 9 writes
 // an older one, and aborts the full resync at the first value that this format cannot hold.
-const valkeyVersion = "9.0.0"
+const valkeyVersion = "9.2.0"
 
 // Introduce tells the master who is there. A master may refuse to hear parts of that, which does no harm: it then knows less about
 // the replica. refused has these answers.

@@ -58,7 +58,7 @@ func everyCut(t *testing.T, played script, test func(t *testing.T, l *Link)) {
 }
 
 func TestIntroduce(t *testing.T) {
-	const abilities, version = "REPLCONF listening-port 6380 REPLCONF capa eof capa psync2 capa reclaims", " REPLCONF version 9.0.0"
+	const abilities, version = "REPLCONF listening-port 6380 REPLCONF capa eof capa psync2 capa reclaims", " REPLCONF version 9.2.0"
 	const rest = abilities + version
 	for _, c := range []struct {
 		self    Introduction

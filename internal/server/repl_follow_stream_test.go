@@ -52,7 +52,7 @@ func meetReplica(t *testing.T, s *Server, listener net.Listener) fakeMaster {
 	m.expect(`["PING"]`, "+PONG\r\n")
 	m.expect(fmt.Sprintf(`["REPLCONF" "listening-port" "%d"]`, s.config().Port), "+OK\r\n")
 	m.expect(`["REPLCONF" "capa" "eof" "capa" "psync2" "capa" "reclaims" "capa" "policies:none"]`, "+OK\r\n")
-	m.expect(`["REPLCONF" "version" "9.0.0"]`, "-ERR Unrecognized REPLCONF option: version\r\n")
+	m.expect(`["REPLCONF" "version" "9.2.0"]`, "-ERR Unrecognized REPLCONF option: version\r\n")
 	if got := m.reply(); !strings.HasPrefix(got, `["PSYNC" `) {
 		t.Fatal(got)
 	}
