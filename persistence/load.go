@@ -177,7 +177,7 @@ func withoutPath(err error) error {
 func (l *Loaded) part(path string, file vfs.File, size int64, h *history) (loadedFile, error) {
 	start := int64(0)
 	magic := make([]byte, len(rdbMagic))
-	if n, _ := file.ReadAt(magic, 0); string(magic[:n]) == rdbMagic || string(magic[:n]) == "VALKE" {
+	if n, _ := file.ReadAt(magic, 0); startsRDB(string(magic[:n])) {
 		var err error
 		if start, err = l.rdb(path, file, h.options, h.applier.Sink); err != nil {
 			return loadedFile{}, err

@@ -37,7 +37,8 @@ type RDBOptions struct {
 
 // An rdbReader reads one file.
 type rdbReader struct {
-	in      *rdbInput
+	file    *rdbInput
+	in      *rdbInput // file, or its contents if it is compressed
 	options RDBOptions
 	sink    Sink
 	levels  levelSink // sink, if it is one
@@ -84,14 +85,14 @@ func ReadRDB(source io.Reader, options RDBOptions, sink Sink) (Found, int64, err
 }
 
 func readRDB(source io.Reader, options RDBOptions, sink Sink) (Found, int64, error) {
-	r := &rdbReader{in: newRDBInput(source), options: options, sink: sink, expiryMillis: NoExpiry}
+	r := &rdbReader{file: newRDBInput(source), options: options, sink: sink, expiryMillis: NoExpiry}
 	r.found.keptPlain = keeps(sink, nil)
 	r.levels, _ = sink.(levelSink)
 	if r.levels != nil {
 		defer r.levels.SetLevel(eviction.Unknown)
 	}
 	if options.Progress != nil {
-		r.in.refilled = options.Progress
+		r.file.refilled = options.Progress
 	}
 	err := r.header()
 	for done := false; err == nil && !done; {
@@ -104,10 +105,10 @@ func readRDB(source io.Reader, options RDBOptions, sink Sink) (Found, int64, err
 		}
 	}
 	r.describeSource()
-	if err != nil && r.in.trouble == nil && !isRefusal(err) {
-		err = &offsetError{r.in.consumed(), err}
+	if err != nil && r.file.trouble == nil && !isRefusal(err) {
+		err = &offsetError{r.file.consumed(), err}
 	}
-	return r.found, r.in.consumed(), err
+	return r.found, r.file.consumed(), err
 }
 
 // describeSource tells the shadow what the fields before the entries say.
@@ -120,7 +121,10 @@ func (r *rdbReader) describeSource() {
 }
 
 // header reads "REDIS" and four digits, or "VALKEY" and three.
-func (r *rdbReader) header() error {
+func (r *rdbReader) header() (err error) {
+	if r.in, err = r.file.contents(); err != nil {
+		return err
+	}
 	head, err := r.in.next(len("REDIS0010"))
 	if err != nil {
 		return err
@@ -216,6 +220,9 @@ func (r *rdbReader) end() error {
 	stored, err := r.in.uint64()
 	if err == nil && stored != 0 && stored != computed {
 		err = fmt.Errorf("the checksum is %016x and should be %016x", stored, computed)
+	}
+	if err == nil && r.in != r.file {
+		err = r.in.endFrame()
 	}
 	return err
 }

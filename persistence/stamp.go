@@ -81,7 +81,7 @@ func PeekSnapshot(fsys vfs.FS, path string) (clockNanos int64, mark AOFMark, err
 
 // readMetadata reads the fields before the first entry of an RDB file.
 func readMetadata(file io.Reader) (*rdbReader, error) {
-	r := &rdbReader{in: newRDBInput(file), options: RDBOptions{AnyClock: true}, skipsScripts: true}
+	r := &rdbReader{file: newRDBInput(file), options: RDBOptions{AnyClock: true}, skipsScripts: true}
 	err := r.header()
 	for err == nil {
 		var op byte

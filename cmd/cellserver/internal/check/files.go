@@ -67,7 +67,7 @@ func checkFiles(call *cli.Call) error {
 // dataFile matches the name of an RDB file, an AOF or a manifest, and dataStart its first bytes.
 var (
 	dataFile  = regexp.MustCompile(`\.(rdb|aof|manifest)\b`)
-	dataStart = regexp.MustCompile(`^(REDIS\d|VALKEY\d|\*|#TS:|file \S+ seq )`)
+	dataStart = regexp.MustCompile(`^(REDIS\d|VALKEY\d|VCS\x01|\*|#TS:|file \S+ seq )`)
 )
 
 // readPolicyFile returns the content of a file that is none of those that a server writes.
