@@ -29,9 +29,10 @@
 //
 // # Later versions
 //
-// Rules may name the commands and categories that Redis 8.8 and Valkey 9.1 have added. Those that are not served here
+// Rules may name the commands and categories that Redis 8.12 and Valkey 9.2 have added. Those that are not served here
 // stay outside the catalogue, where they would change the text of LIST; their rules are kept and listed last. Any other
-// name is an error. Valkey's alldbs is accepted. Its db= and resetdbs are refused, because nothing here enforces them.
+// name is an error. Valkey's alldbs and resetroles are accepted. Its db=, resetdbs and role= are refused, because nothing here
+// enforces them.
 //
 // # Concurrency
 //

@@ -88,7 +88,7 @@ func looksLikeComment(word string) bool {
 // shownRule returns what an error may show of a wrong rule: nothing from where a password may begin,
 // and nothing of a word that is no rule, which may be a password without its > or the rest of one.
 func shownRule(rule string) string {
-	if !restrictsDatabases(rule) && strings.IndexAny(rule, "+-~%&(") != 0 {
+	if !restrictsDatabases(rule) && !assignsRoles(rule) && strings.IndexAny(rule, "+-~%&(") != 0 {
 		return redacted
 	}
 	if i := strings.IndexAny(rule, "><#!"); i >= 0 {

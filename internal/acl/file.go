@@ -113,6 +113,8 @@ func (s *Store) parseFile(path, content string) (map[string]*profile, error) {
 		}
 		place, before := fmt.Sprintf("%s:%d", path, line.Number), faults.Len()
 		switch name, words, ok := s.splitLine(line.Trimmed()); {
+		case !ok && strings.HasPrefix(line.Trimmed(), "role "):
+			fmt.Fprintf(&faults, "%s: %v. ", place, errRoles)
 		case !ok:
 			fmt.Fprintf(&faults, "%s should start with user keyword followed by the username. ", place)
 		case hasSpaces(name): // not shown: the rules may be part of it
@@ -157,7 +159,7 @@ func (s *Store) parseRules(faults *strings.Builder, place string, words []string
 		}
 		switch err := p.apply(s.catalogue, rule, s.channelsByDefault); err {
 		case nil:
-		case errUnknownName, errDatabases:
+		case errUnknownName, errDatabases, errRoles:
 			fmt.Fprintf(faults, "%s: Error in applying operation '%s': %v. ", place, shownRule(rule), err)
 		case errSyntax:
 			if !hasStray { // the next ones are most often the rest of the same mistake

@@ -18,7 +18,12 @@ func restrictsDatabases(rule string) bool {
 	return rule == "resetdbs" || strings.HasPrefix(rule, "db=")
 }
 
-// laterList has the commands and subcommands that COMMAND lists in Redis 8.8 or Valkey 9.1 and not
+// errRoles refuses Valkey's roles: ignoring them would leave their users without permissions.
+var errRoles = errors.New("cellserver has no roles: give each user the rules of its roles, each role's in parentheses")
+
+func assignsRoles(rule string) bool { return strings.HasPrefix(strings.ToLower(rule), "role=") }
+
+// laterList has the commands and subcommands that COMMAND lists in Redis 8.12 or Valkey 9.2 and not
 // in Redis 7.0, one line "name category..." each.
 //
 //go:embed later-commands.txt
@@ -34,9 +39,9 @@ var laterCommands = sync.OnceValue(func() map[string][]string {
 	return commands
 })
 
-// laterCategories are those of Redis 8.8 and of the modules that come with it. No command that is
+// laterCategories are those of Valkey 9.2, and of Redis 8.12 and the modules that come with it. No command that is
 // served here belongs to one.
-var laterCategories = []string{"array", "bloom", "cms", "cuckoo", "json", "search", "tdigest", "timeseries", "topk"}
+var laterCategories = []string{"array", "bloom", "cms", "cuckoo", "json", "pathhash", "search", "tdigest", "timeseries", "topk"}
 
 // isLater says whether a rule without its sign, in lower case, names a later command or category.
 // Only an allowed command without subcommands may have a first argument.

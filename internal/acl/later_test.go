@@ -8,19 +8,20 @@ import (
 
 func TestLaterRules(t *testing.T) {
 	for rules, want := range map[string]string{
-		"alldbs +@all":                        "+@all",
-		"+get (ALLDBS +set)":                  "-@all +get (resetchannels -@all +set)",
-		"+HEXPIRE +get +client|capa":          "-@all +get +hexpire +client|capa",
-		"+@all -hotkeys +hotkeys|get -@array": "+@all -hotkeys +hotkeys|get -@array",
-		"+hotkeys|get -hotkeys":               "-@all -hotkeys",
-		"+hexpire|x +vadd":                    "-@all +hexpire|x +vadd",
-		"+hexpire +hexpire -hexpire":          "-@all -hexpire",
-		"+hexpire|x +httl -@write":            "-@all +httl",
-		"+client|capa -client":                "-@all",
-		"+@array +@json +@geo":                "-@all +@geo +@array +@json",
-		"+@array -@json":                      "-@all +@array -@json",
-		"+@array -@write":                     "-@all",
-		"-hexpire +@all":                      "+@all",
+		"resetroles +@all -bless|set -@pathhash": "+@all -bless|set -@pathhash",
+		"alldbs +@all":                           "+@all",
+		"+get (ALLDBS +set)":                     "-@all +get (resetchannels -@all +set)",
+		"+HEXPIRE +get +client|capa":             "-@all +get +hexpire +client|capa",
+		"+@all -hotkeys +hotkeys|get -@array":    "+@all -hotkeys +hotkeys|get -@array",
+		"+hotkeys|get -hotkeys":                  "-@all -hotkeys",
+		"+hexpire|x +vadd":                       "-@all +hexpire|x +vadd",
+		"+hexpire +hexpire -hexpire":             "-@all -hexpire",
+		"+hexpire|x +httl -@write":               "-@all +httl",
+		"+client|capa -client":                   "-@all",
+		"+@array +@json +@geo":                   "-@all +@geo +@array +@json",
+		"+@array -@json":                         "-@all +@array -@json",
+		"+@array -@write":                        "-@all",
+		"-hexpire +@all":                         "+@all",
 	} {
 		s := newStore()
 		if err := s.SetUser("u", strings.Fields(rules)); err != nil {
@@ -37,7 +38,8 @@ func TestLaterRules(t *testing.T) {
 func TestLaterRulesThatAreRefused(t *testing.T) {
 	for rule, want := range map[string]error{
 		"db=0": errDatabases, "DB=0,1": errDatabases, "resetdbs": errDatabases, "(db=1 +get)": errDatabases,
-		"-hexpier": errUnknownName, "-flushal": errUnknownName, "-client|capo": errUnknownName, "-@aray": errUnknownName,
+		"role=auditor": errRoles,
+		"-hexpier":     errUnknownName, "-flushal": errUnknownName, "-client|capo": errUnknownName, "-@aray": errUnknownName,
 		"+hotkeys|got": errUnknownName, "-hexpire|x": errUnknownName, "+hexpire|": errUnknownName, "+hexpire|a b": errUnknownName,
 	} {
 		if err := newStore().SetUser("u", []string{rule}); !errors.Is(err, want) {

@@ -142,8 +142,11 @@ func (s *selector) apply(c *Catalogue, rule string) error {
 	case "resetchannels":
 		s.setAllChannels(false)
 		return nil
-	case "alldbs": // Valkey's, and true of every user here
+	case "alldbs", "resetroles": // Valkey's, and true of every user here
 		return nil
+	}
+	if assignsRoles(rule) {
+		return errRoles
 	}
 	if restrictsDatabases(rule) {
 		return errDatabases

@@ -106,3 +106,24 @@ func TestLaterDirectives(t *testing.T) {
 		}
 	}
 }
+
+func TestLaterLinesThatAskForNothingNew(t *testing.T) {
+	c, err := load(t, "cluster-replica-no-failover yes\ncluster-replica-no-failover if-empty\nrole auditor ~* +@read\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.ClusterReplicaNoFailover {
+		t.Error("with if-empty a replica never takes over, want it to")
+	}
+	if notes := strings.Join(c.Notes, "; "); !strings.Contains(notes, "no effect: role") {
+		t.Errorf("the notes are %q, want one on role", notes)
+	}
+}
+
+func TestLaterValuesAreChecked(t *testing.T) {
+	for _, line := range []string{"rdbcompression gzip", "repl-compression 23", "repl-compression gzip", "cluster-replica-no-failover maybe"} {
+		if _, err := load(t, line); err == nil {
+			t.Errorf("%q is accepted", line)
+		}
+	}
+}

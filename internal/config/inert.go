@@ -30,7 +30,7 @@ var inert = []directive{
 	{name: "list-compress-depth", kind: count, value: "0"},
 	{name: "list-max-listpack-size", alias: "list-max-ziplist-size", kind: integer{-maxInt - 1, maxInt}, value: "-2"},
 	{name: "proc-title-template", kind: anyText, value: "{title} {listen-addr} {server-mode}"},
-	{name: "rdbcompression", kind: boolean{}, value: "yes"},
+	{name: "rdbcompression", kind: either{boolean{}, choice{"lzf", "lz4", "zstd"}}, value: "yes"},
 	{name: "sanitize-dump-payload", kind: choice{"no", "yes", "clients"}, value: "no"},
 	{name: "set-max-intset-entries", kind: long, value: "512"},
 	{name: "set-proc-title", kind: boolean{}, value: "yes", when: atStart},

@@ -241,11 +241,21 @@ type widened struct {
 }
 
 func (k widened) parse(current string, words []string) (string, error) {
-	text, err := k.choice.parse(current, words)
+	return either{k.choice, k.more}.parse(current, words)
+}
+
+// either is a value of one kind, or of another that a later version takes. Errors are the first kind's.
+type either struct {
+	kind
+	other kind
+}
+
+func (k either) parse(current string, words []string) (string, error) {
+	text, err := k.kind.parse(current, words)
 	if err == nil {
 		return text, nil
 	}
-	if text, later := k.more.parse(current, words); later == nil {
+	if text, later := k.other.parse(current, words); later == nil {
 		return text, nil
 	}
 	return "", err

@@ -182,7 +182,7 @@ func (oomScores) lines(text string) []string { return []string{text} }
 const (
 	keyEvents   = "g$lshzxetd"
 	otherEvents = "KEmn"
-	laterEvents = "ocraSTIV" // of Redis 8, which A does not stand for
+	laterEvents = "ocrabSTIVp" // of Redis 8 and Valkey 9, for events that never happen here
 )
 
 // events are the letters of notify-keyspace-events.

@@ -153,6 +153,9 @@ func (r *reader) apply(line Line) error {
 	case "requirepass":
 		r.noteRequirePass(line)
 		return r.set(name, values)
+	case "role":
+		r.name(name) // Valkey's. It affects only users with the rule role=, which is refused.
+		return nil
 	case "sentinel":
 		return errSentinel
 	case "list-max-ziplist-entries", "list-max-ziplist-value", "lua-replicate-commands":

@@ -171,7 +171,7 @@ var working = []directive{
 		field: func(c *Config) any { return &c.ClusterNodeTimeoutMillis }},
 	{name: "cluster-lease", kind: choice{"strict", "loose"}, value: "strict", help: "strict: answer only while a majority agrees; loose: go on without",
 		field: func(c *Config) any { return &c.ClusterLease }},
-	{name: "cluster-replica-no-failover", alias: "cluster-slave-no-failover", kind: boolean{}, value: "no",
+	{name: "cluster-replica-no-failover", alias: "cluster-slave-no-failover", kind: replicaNoFailover{}, value: "no",
 		field: func(c *Config) any { return &c.ClusterReplicaNoFailover }},
 	{name: "cluster-replica-validity-factor", alias: "cluster-slave-validity-factor", kind: count, value: "10",
 		field: func(c *Config) any { return &c.ClusterReplicaValidityFactor }},

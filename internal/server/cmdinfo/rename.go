@@ -29,12 +29,14 @@ func NewRenamer(names *command.Table, absent []string) *Renamer {
 	return r
 }
 
-// laterCommands are the commands introduced in Redis 7.2 to 8.10 and Valkey 7.2 to 9.1.
+// laterCommands are the commands introduced in Redis 7.2 to 8.12 and Valkey 7.2 to 9.2.
 const laterCommands = `
 	arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek arset
-	backup blmovem clusterscan commandlog delex delifeq digest gcra hexpire hexpireat hexpiretime hgetdel hgetex himport hotkeys hpersist
-	hpexpire hpexpireat hpexpiretime hpttl hsetex httl increx lmovem msetex sdiffcard sflush sunioncard syncslots trimslots vadd vcard vdim
-	vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim xackdel xcfgset xdelex xidmprecord xnack`
+	backup bitconvert bitrangeintarray bitroarop bless blmovem bzmove clusterscan commandlog delex delifeq digest gcra hexpire hexpireat
+	hexpiretime hgetdel hgetex himport hotkeys hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl increx lmovem msetex phdel phget
+	phgetall phmget phmset phpathcount phpathdel phpathexists phpathscan phprefixes phscan phset saddex sdiffcard sexpire sexpireat
+	sexpiretime sflush spersist spexpire spexpireat spexpiretime spttl sttl sunioncard syncslots trimslots vadd vcard vdim vemb vgetattr
+	vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim xackdel xcfgset xdelex xidmprecord xnack zmove zmovemember`
 
 // Rename obeys the configuration's rename-command lines. Errors use Redis's words and name the line.
 func (r *Renamer) Rename(lines []config.Line) error {
