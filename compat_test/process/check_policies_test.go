@@ -17,6 +17,7 @@ func TestCheckAgainst(t *testing.T) {
 	for name, content := range map[string]string{
 		"old": "api month 5/month\n", "raised": "api month 9/month", "renamed": "api monthly 5/month\n",
 		"zero": "api month 0/month\n", "faulty": "api month\n", "data": "REDIS0011",
+		"cell.conf": "\ufeff# ours\r\n\r\nrequirepass secret\r\n", "named-so": "timeout month 5/month\n",
 	} {
 		if err := os.WriteFile(dir+name, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
@@ -30,6 +31,9 @@ func TestCheckAgainst(t *testing.T) {
 	}{
 		{"@renamed", 0, "@renamed: 1 policies, 0 plans, digest ", ""},
 		{"@faulty", 1, "@faulty:1: a line needs", "1 of the files can't be loaded"},
+		{"@cell.conf", 1, "Check it with: cellserver check --config @cell.conf", "1 of the files can't be loaded"},
+		{"@cell.conf --against @old", 1, "", "cellserver check --config @cell.conf"},
+		{"@named-so", 0, "@named-so: 1 policies", ""},
 		{"@raised --against @old", 0, "warning: @raised:1: the file does not end with a newline", ""},
 		{"@renamed --against @old", 1, gone, "compared with @old, something vanishes"},
 		{"@zero --against @old", 1, "from 5/month to 0/month, so it refuses every call", "locks callers out"},

@@ -41,6 +41,17 @@ func isDirective(name string) bool {
 	return find(name) != nil || slices.Contains([]string{"include", "loadmodule", "user", "rename-command"}, strings.ToLower(name))
 }
 
+// BeginsWithDirective reports whether a file's first line, apart from comments, is one of a server's configuration.
+func BeginsWithDirective(content string) bool {
+	decoded, _ := textfile.Decode(content) // what is no text has no lines
+	for line := range linesOf(decoded) {
+		if words := strings.Fields(line.Trimmed()); len(words) > 0 && words[0][0] != '#' {
+			return isDirective(words[0])
+		}
+	}
+	return false
+}
+
 // explain adds the likely cause to the error of a line, where the line does not show it.
 func explain(err error, line textfile.Line) error {
 	words := textfile.Fields(line.Text)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/cli"
+	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/shard"
@@ -38,7 +39,7 @@ func checkFiles(call *cli.Call) error {
 	var unread []error
 	for _, path := range paths {
 		if content, err := readPolicyFile(path); err == nil {
-			if set, err := policy.Parse(path, content); err != nil {
+			if set, err := parsePolicyFile(path, content); err != nil {
 				fmt.Fprintln(call.Out, err)
 				bad++
 			} else {
@@ -91,7 +92,16 @@ func loadPolicyFile(path string) (*policy.Set, error) {
 	if err != nil {
 		return nil, err
 	}
-	return policy.Parse(path, content)
+	return parsePolicyFile(path, content)
+}
+
+// parsePolicyFile is policy.Parse, but tells what to do with a server's configuration, of which it quotes no line.
+func parsePolicyFile(path, content string) (*policy.Set, error) {
+	set, err := policy.Parse(path, content)
+	if err != nil && config.BeginsWithDirective(content) {
+		return nil, fmt.Errorf("%s is a server's configuration, not a policy file. Check it with: cellserver check --config %[1]s", path)
+	}
+	return set, err
 }
 
 // checkAgainst prints what a server would log if one policy file replaced another. It fails if anything
