@@ -121,7 +121,7 @@ type Storage struct {
 // Replication says which master to follow and how, and how replicas are served.
 type Replication struct {
 	ReplicaOf                    string // host and port of the master, separated by a space; empty: this is a master
-	MasterUser, MasterAuth       string // empty: the default user, no password
+	MasterUser, MasterAuth       string // see PeerLogin
 	TLSAutoReloadSeconds         int    // between looks for renewed certificates; 0: never
 	TLSReplication               bool   // the master is reached by TLS
 	ReplicaReadOnly              bool

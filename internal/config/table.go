@@ -126,7 +126,7 @@ var working = []directive{
 		field: func(c *Config) any { return &c.ReplicaOf }},
 	{name: "masteruser", later: "primaryuser", secret: true, kind: anyText, help: "user for the master",
 		field: func(c *Config) any { return &c.MasterUser }},
-	{name: "masterauth", later: "primaryauth", secret: true, kind: anyText, help: "password for the master",
+	{name: "masterauth", later: "primaryauth", secret: true, kind: anyText, help: "password for the master, if it differs from requirepass",
 		field: func(c *Config) any { return &c.MasterAuth }},
 	{name: "tls-replication", kind: boolean{}, value: "no",
 		field: func(c *Config) any { return &c.TLSReplication }},

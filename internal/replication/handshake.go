@@ -10,6 +10,7 @@ import (
 // An Introduction is what a replica tells its master about itself.
 type Introduction struct {
 	User, Password string // no password: the replica does not authenticate; no user: as the default user
+	OnlyIfAsked    bool   // the password is not sent to a master that answers without it
 	Port           int    // on which clients reach the replica
 	Address        string // at which they reach it; "": the one that the connection comes from
 	// WantsReclaimed says that the replica, which reclaims dead keys by itself, has a replica that does not. Only a cellserver
@@ -45,7 +46,8 @@ func (l *Link) Introduce(self Introduction) (refused []string, err error) {
 		return nil, fmt.Errorf("%w PING with %q", ErrAnswer, reply)
 	}
 	var commands [][]string
-	if self.Password != "" {
+	l.skippedLogin = self.OnlyIfAsked && !strings.HasPrefix(reply, "-NOAUTH")
+	if self.Password != "" && !l.skippedLogin {
 		commands = append(commands, Authentication(self.User, self.Password))
 	}
 	commands = append(commands, []string{"REPLCONF", "listening-port", strconv.Itoa(self.Port)})
@@ -83,6 +85,9 @@ func (l *Link) Introduce(self Introduction) (refused []string, err error) {
 
 // MasterDigest returns the digest with which the master has answered Introduce, or "".
 func (l *Link) MasterDigest() string { return l.masterDigest }
+
+// SkippedLogin reports whether Introduce has left out AUTH because the master did not ask for it.
+func (l *Link) SkippedLogin() bool { return l.skippedLogin }
 
 // Authentication returns the command by which a server logs in to another; no user: as the default user.
 func Authentication(user, password string) []string {

@@ -25,6 +25,7 @@ type Link struct {
 	begin int    // of what is left of it
 
 	masterDigest string
+	skippedLogin bool
 
 	// For the stream:
 	parsed      int // how many of the bytes that are left Next has done with

@@ -83,10 +83,10 @@ func (l *loop) losesNodeRights(users *acl.Store, c *Config) bool {
 
 func (l *loop) allowsNode(users *acl.Store, c *Config, line string) bool {
 	user, isLoggedIn := users.Default(), users.Default().NeedsNoPassword()
-	if c.MasterAuth != "" {
+	if login := c.PeerLogin(); login.Password != "" && !(login.IsOwn && isLoggedIn) {
 		var err error
-		user, err = users.Authenticate(cmp.Or(c.MasterUser, acl.DefaultUser), []byte(c.MasterAuth))
-		isLoggedIn = err == nil && (c.MasterUser != "" || !user.HasNoPassword()) // AUTH refuses a password that nobody has set
+		user, err = users.Authenticate(cmp.Or(login.User, acl.DefaultUser), []byte(login.Password))
+		isLoggedIn = err == nil && (login.User != "" || !user.HasNoPassword()) // AUTH refuses a password that nobody has set
 	}
 	words := bytes.Fields([]byte(line))
 	cmd := l.server.commands.find(words)

@@ -64,6 +64,16 @@ func TestPortRefusesToCutOffRelays(t *testing.T) {
 		c.nodes[0].expectLog("CONFIG SET on standalone-port holds on this node only", "users on standalone-port holds on this node only")
 		dialogue{{"AUTH old", "OK"}, {"CONFIG SET requirepass new", "OK"}}.run(t, c.nodes[0].dial())
 	})
+	onTestCluster(t, "requirepass alone", 3, func(c *Config) { c.RequirePass = "old" }, func(t *testing.T, c *testCluster) {
+		dialogue{
+			{"AUTH old", "OK"},
+			{"CONFIG SET requirepass new", refused},
+			{"CONFIG SET masterauth new", refused},
+			{"ACL SETUSER default resetpass >new", refused},
+			{"ACL SETUSER default >second", "OK"},
+			{"CONFIG SET masterauth old", "OK"},
+		}.run(t, c.nodes[1].dialPort())
+	})
 	onTestCluster(t, "no password", 3, nil, func(t *testing.T, c *testCluster) {
 		dialogue{{"CONFIG SET requirepass new", refused}, {"CONFIG SET protected-mode yes", refused}}.run(t, c.nodes[1].dialPort())
 	})

@@ -61,8 +61,10 @@ func TestFailover(t *testing.T) {
 		{BySentinel, 1, "", "--sync-replicas 1", "no_failover", "NOREPLICAS"},
 		{BySentinel, 1, "", "--replica-priority 0", "no_failover", "replica-priority"},
 		{Manual, 1, "--user a on >x", "--replica-priority 0", "", "replica-priority"},
-		{BySentinel, 1, "--requirepass hunter2", "--requirepass hunter2", "masterauth", "cannot log in"},
-		{Manual, 1, "--requirepass hunter2", "--requirepass hunter2", "", "cannot log in"},
+		{BySentinel, 1, "--requirepass hunter2", "--requirepass hunter2", "", ""},
+		{BySentinel, 1, "--requirepass hunter2 --masterauth old", "--requirepass hunter2", "masterauth", "cannot log in"},
+		{BySentinel, 1, "--user default on >hunter2", "--user default on >hunter2", "masterauth", "cannot log in"},
+		{Manual, 1, "--user default on >hunter2", "--user default on >hunter2", "", "cannot log in"},
 		{Manual, 1, "--masterauth hunter2", "", "masterauth", "cannot log in"},
 		{Manual, 1, "--masteruser a --masterauth old", "--user a on >old", "", "exists only"},
 	} {

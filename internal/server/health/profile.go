@@ -84,13 +84,11 @@ func selectorsInOrder(selectors []acl.Permissions) (all []string) {
 
 // admitsNode reports whether a node with that configuration can log in.
 func (p *profile) admitsNode(c *config.Config) bool {
-	if c.MasterAuth == "" {
-		return p.Users[acl.DefaultUser].NoPassword
-	}
-	name := cmp.Or(c.MasterUser, acl.DefaultUser)
+	login := c.PeerLogin()
+	name := cmp.Or(login.User, acl.DefaultUser)
 	u := p.Users[describe.Name(name)]
 	if u.NoPassword {
-		return c.MasterUser != "" // AUTH refuses a password that nobody has set
+		return login.IsOwn || login.User != "" // AUTH refuses a password that nobody has set
 	}
-	return u.accepts(digest(name, fmt.Sprintf("%x", sha256.Sum256([]byte(c.MasterAuth)))))
+	return login.Password != "" && u.accepts(digest(name, fmt.Sprintf("%x", sha256.Sum256([]byte(login.Password)))))
 }

@@ -115,6 +115,7 @@ func (f *Follower) converse(k *Link) error {
 	told := link.MasterDigest()
 	k.takesProfiles.Store(told != "")
 	k.refusesLogin.Store(false)
+	k.skipsLogin.Store(link.SkippedLogin())
 	for _, answer := range refused {
 		f.Log.Notice("(Non critical) Master does not understand %s", answer)
 	}
@@ -185,7 +186,9 @@ func (f *Follower) OwnAddress(k *Link) (host string, port int) {
 // introduction says how others reach this server.
 func (f *Follower) introduction() replication.Introduction {
 	c := f.Config()
-	self := replication.Introduction{User: c.MasterUser, Password: c.MasterAuth, Address: c.ReplicaAnnounceIP, Port: c.ReplicaAnnouncePort}
+	login := c.PeerLogin()
+	self := replication.Introduction{User: login.User, Password: login.Password, OnlyIfAsked: login.IsOwn,
+		Address: c.ReplicaAnnounceIP, Port: c.ReplicaAnnouncePort}
 	self.WantsReclaimed, self.Digest = f.Stream.TellsReclaimed(), f.Drift.Own()
 	if self.Port == 0 {
 		self.Port = c.Port

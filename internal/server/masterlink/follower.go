@@ -135,6 +135,7 @@ type Link struct {
 	wantsReclaimed atomic.Bool // the master knows that it has to tell of reclaimed keys
 	takesProfiles  atomic.Bool // the master is a cellserver
 	refusesLogin   atomic.Bool // it did at the last exchange of profiles
+	skipsLogin     atomic.Bool // the master has not asked for a password
 
 	failover Failover // by which the other is to become a master first; nil: it is one
 

@@ -28,6 +28,9 @@ func (f *Follower) ExchangeProfiles(k *Link, own string) string {
 	}
 	profile, err := f.askProfile(k, own)
 	answer, _ := errors.AsType[peer.AnsweredError](err)
+	if strings.HasPrefix(string(answer), "NOAUTH") && k.skipsLogin.Swap(false) {
+		return f.ExchangeProfiles(k, own) // the master has been given a password since the link came up
+	}
 	k.refusesLogin.Store(slices.ContainsFunc([]string{"WRONGPASS", "NOAUTH", "NOPERM", "ERR AUTH"},
 		func(start string) bool { return strings.HasPrefix(string(answer), start) }))
 	if err != nil {
@@ -52,8 +55,10 @@ func (f *Follower) askProfile(k *Link, own string) (string, error) {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })() // ends the wait for an answer
 	self, in := f.introduction(), bufio.NewReader(conn)
-	if err := peer.LogIn(conn, in, self.User, self.Password); err != nil {
-		return "", err
+	if !self.OnlyIfAsked || !k.skipsLogin.Load() { // a master without a password would count a failed login
+		if err := peer.LogInAsPeer(conn, in, f.Config()); err != nil {
+			return "", err
+		}
 	}
 	words := []string{"REPLCONF", "listening-port", strconv.Itoa(self.Port)}
 	if self.Address != "" {

@@ -153,7 +153,7 @@ func (l *List) ask(ctx context.Context, a *answer) error {
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
 	a.ip, _, _ = net.SplitHostPort(conn.RemoteAddr().String())
 	in := bufio.NewReader(io.LimitReader(conn, maxInfoBytes))
-	if err := peer.LogIn(conn, in, c.MasterUser, c.MasterAuth); err != nil {
+	if err := peer.LogInAsPeer(conn, in, c); err != nil {
 		return err
 	}
 	if _, err := conn.Write(resp.AppendCommand(nil, []string{"INFO", "cluster"})); err != nil {

@@ -24,7 +24,7 @@ func DialNode(ctx context.Context, over network.Network, c *config.Config, to *c
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
-	if err = askForBus(conn, c.MasterUser, c.MasterAuth); !stop() {
+	if err = askForBus(conn, c); !stop() {
 		err = fmt.Errorf("%s does not answer: %w", conn.RemoteAddr(), ctx.Err())
 	}
 	if err != nil {
@@ -36,9 +36,9 @@ func DialNode(ctx context.Context, over network.Network, c *config.Config, to *c
 
 // askForBus makes a new connection to a server one of the bus. The other says nothing more until it is spoken to, so no byte is lost with the
 // reader.
-func askForBus(conn net.Conn, user, password string) error {
+func askForBus(conn net.Conn, c *config.Config) error {
 	in := bufio.NewReader(conn)
-	err := LogIn(conn, in, user, password)
+	err := LogInAsPeer(conn, in, c)
 	if err == nil {
 		_, err = Exchange(conn, in, "CLUSTER", "BUS")
 	}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -63,6 +64,16 @@ func LogIn(conn io.Writer, in *bufio.Reader, user, password string) error {
 		return nil
 	}
 	_, err := Exchange(conn, in, replication.Authentication(user, password)...)
+	return err
+}
+
+// LogInAsPeer logs in to a master or to another node, with the configuration's PeerLogin.
+func LogInAsPeer(conn io.Writer, in *bufio.Reader, c *config.Config) error {
+	login := c.PeerLogin()
+	err := LogIn(conn, in, login.User, login.Password)
+	if answer, _ := errors.AsType[AnsweredError](err); login.IsOwn && strings.HasPrefix(string(answer), "ERR AUTH ") {
+		return nil // the other server has no password
+	}
 	return err
 }
 

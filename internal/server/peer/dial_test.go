@@ -88,6 +88,12 @@ func TestDialNode(t *testing.T) {
 		{"bind-source-addr ::1", []string{"+OK"}, `["CLUSTER" "BUS"]`, "<nil>"}, // ignored for IPv4
 		{"masteruser u\nmasterauth p", []string{"+OK", "+OK"}, `["AUTH" "u" "p"] ["CLUSTER" "BUS"]`, "<nil>"},
 		{"masterauth p", []string{"-WRONGPASS"}, `["AUTH" "p"]`, "AUTH: WRONGPASS"},
+		{"requirepass own", []string{"+OK", "+OK"}, `["AUTH" "own"] ["CLUSTER" "BUS"]`, "<nil>"},
+		{"requirepass own\nmasteruser u", []string{"+OK", "+OK"}, `["AUTH" "own"] ["CLUSTER" "BUS"]`, "<nil>"},
+		{"requirepass own\nmasterauth p", []string{"+OK", "+OK"}, `["AUTH" "p"] ["CLUSTER" "BUS"]`, "<nil>"},
+		{"requirepass own", []string{"-WRONGPASS"}, `["AUTH" "own"]`, "AUTH: WRONGPASS"},
+		{"requirepass own", []string{"-ERR AUTH needless", "+OK"}, `["AUTH" "own"] ["CLUSTER" "BUS"]`, "<nil>"},
+		{"masterauth p", []string{"-ERR AUTH needless"}, `["AUTH" "p"]`, "AUTH: ERR AUTH needless"},
 		{"", []string{"-NOPERM"}, `["CLUSTER" "BUS"]`, "CLUSTER: NOPERM"},
 	} {
 		handle, heard := script(row.replies...)

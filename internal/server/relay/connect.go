@@ -141,7 +141,7 @@ func (r *Relay) openLink(ctx context.Context, to *cluster.Node, client *Client) 
 	}
 	stop := context.AfterFunc(ctx, func() { _ = link.Close() })
 	in := bufio.NewReaderSize(link, 64) // the master sends nothing unasked, so no byte is lost with it
-	if err = peer.LogIn(link, in, c.MasterUser, c.MasterAuth); err == nil {
+	if err = peer.LogInAsPeer(link, in, c); err == nil {
 		_, err = peer.Exchange(link, in, Request{to.ID, client}.words()...)
 	}
 	if !stop() {

@@ -150,8 +150,7 @@ func (p *Port) dial(s *consoleSession, node *cluster.Node) (*consoleClient, erro
 // introduce tells another node that a connection to its ordinary port is a console's, which may select
 // a database. That takes this node's login, which the other drops as it answers.
 func (p *Port) introduce(client *consoleClient) error {
-	config := p.Config()
-	err := peer.LogIn(client, client.in, config.MasterUser, config.MasterAuth)
+	err := peer.LogInAsPeer(client, client.in, p.Config())
 	if err == nil {
 		_, err = peer.Exchange(client, client.in, "CLUSTER", "BUS", "CONSOLE")
 	}
