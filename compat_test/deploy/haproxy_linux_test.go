@@ -23,7 +23,7 @@ func TestFromOneServerToHAProxy(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	haproxy, f := realredis.Tool(t, "haproxy"), newFleet(t)
-	common := []string{"--appendonly", "yes", "--requirepass", firstPassword, "--masterauth", firstPassword}
+	common := []string{"--appendonly", "yes", "--requirepass", firstPassword}
 	single, calls := f.add(t.TempDir(), common...), int64(0)
 	call := func(address string) {
 		t.Helper()

@@ -83,7 +83,7 @@ func TestRunbookPasswordByRestarts(t *testing.T) {
 	f := newFleet(t)
 	f.create(0, passwordLines)
 	section := harness.DocSection(t, securityPage, "With a read-only configuration")
-	steps := regexp.MustCompile("(?m)^\\d\\. `(.*)` and `(.*)`").FindAllStringSubmatch(section, -1)
+	steps := regexp.MustCompile("(?m)^\\d\\. `(.*?)`(?: and `(.*?)`)?").FindAllStringSubmatch(section, -1)
 	if len(steps) != 3 {
 		t.Fatalf("want three restarts: %q", steps)
 	}
