@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -18,8 +17,8 @@ const (
 )
 
 var nginxBudget = proxyKind{
-	program: "nginx", files: []string{"nginx-budget.conf"}, timeout: "100ms",
-	arguments: "-p DIR -e stderr -c DIR/nginx-budget.conf",
+	program: "nginx", files: nginxFiles("nginx-budget.conf"), timeout: "100ms",
+	arguments: "-p DIR -e stderr -c DIR/nginx-budget.conf", ownHeaders: []string{"X-Cost"},
 }
 
 // longChargeTimeouts is the edit that lets a charge outlast a pause of the machine.
@@ -79,7 +78,7 @@ func TestCellgateNginxChargesAClientThatHangsUp(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	arrived, gone := make(chan struct{}), make(chan struct{})
-	application := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	kind := nginxBudget.withApplication(t, func(w http.ResponseWriter, _ *http.Request) {
 		close(arrived)
 		select {
 		case <-gone:
@@ -87,10 +86,7 @@ func TestCellgateNginxChargesAClientThatHangsUp(t *testing.T) {
 		}
 		w.Header().Set("X-Cost", "600")
 		w.Write(make([]byte, 1<<20))
-	}))
-	t.Cleanup(application.Close)
-	kind := nginxBudget
-	_, kind.application, _ = net.SplitHostPort(application.Listener.Addr().String())
+	})
 	p, g := kind.startWithCellgate(t, []string{exampleBudget}, longChargeTimeouts...)
 
 	conn, err := net.Dial("tcp", strings.TrimPrefix(p.url, "http://"))
@@ -110,4 +106,22 @@ func TestCellgateNginxChargesAClientThatHangsUp(t *testing.T) {
 	p.refuses(401, "GET /") // nginx has seen the first connection end by now
 	close(gone)
 	awaitCharged(g, 600)
+}
+
+// TestCellgateNginxChargesWhateverTheSiteDoes: the cost arrives once, and the client does not see it.
+func TestCellgateNginxChargesWhateverTheSiteDoes(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	p, g := nginxBudget.startWithCellgate(t, []string{exampleBudget}, append(longChargeTimeouts,
+		nginxHTTPLine, nginxHTTPLine+"proxy_hide_header X-Cost; proxy_intercept_errors on; error_page 404 /;",
+		nginxSiteLine, nginxSiteLine+`
+			location /hidden { proxy_hide_header X-Cost; add_header X-Own a; proxy_pass http://127.0.0.1:3000; }
+			location /files { try_files /missing /?cost=100; }
+			location /fixed { add_header X-Cost 100; return 200; }`)...)
+	for i, target := range []string{"/?cost=100", "/hidden?cost=100", "/files", "/fixed"} {
+		if reply := p.send("GET "+target, demoKey); reply.status != 200 || reply.header.Get("X-Cost") != "" {
+			t.Errorf("%s: got %d with the cost %q, want 200 without it", target, reply.status, reply.header.Get("X-Cost"))
+		}
+		awaitCharged(g, float64(100*(i+1)))
+	}
 }

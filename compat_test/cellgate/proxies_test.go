@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strconv"
 	"strings"
@@ -42,11 +43,14 @@ type proxyKind struct {
 
 	// quotaWhenAllowed says that the application's responses get the quota headers too.
 	quotaWhenAllowed bool
+
+	// ownHeaders are those of the application's response that the proxy keeps for itself.
+	ownHeaders []string
 }
 
 var (
 	nginxProxy = proxyKind{
-		program: "nginx", files: []string{"nginx.conf"}, timeout: "100ms", quotaWhenAllowed: true,
+		program: "nginx", files: nginxFiles("nginx.conf"), timeout: "100ms", quotaWhenAllowed: true,
 		arguments:      "-p DIR -e stderr -c DIR/nginx.conf",
 		behindBalancer: []string{"# set_real_ip_from 192.0.2.0/24", "set_real_ip_from 127.0.0.9", "# real_ip_header", "real_ip_header"},
 	}
@@ -62,6 +66,18 @@ var (
 	}
 )
 
+// Tests add directives after these lines of the examples for nginx.
+const (
+	nginxHTTPLine  = "include cellgate-http.conf;"
+	nginxFrontLine = "include cellgate-front.conf;"
+	nginxSiteLine  = "include cellgate-site.conf;"
+)
+
+// nginxFiles returns an example for nginx, and the files that it includes.
+func nginxFiles(example string) []string {
+	return []string{example, "cellgate-http.conf", "cellgate-front.conf", "cellgate-site.conf"}
+}
+
 func forEachCheckProxy(t *testing.T, test func(*testing.T, proxyKind)) {
 	t.Parallel()
 	for _, kind := range []proxyKind{nginxProxy, caddyProxy, traefikProxy} {
@@ -75,15 +91,20 @@ func forEachCheckProxy(t *testing.T, test func(*testing.T, proxyKind)) {
 // A frontProxy is a running proxy with an application behind it.
 type frontProxy struct {
 	proxyKind
-	t      *testing.T
-	url    string
-	client *http.Client
-	served *atomic.Int64 // requests that reached the application
+	t       testing.TB
+	process *harness.Gate
+	dir     string // with the proxy's files
+	url     string
+	client  *http.Client
+	served  *atomic.Int64 // requests that reached the application
+
+	// secure, if set, makes the connections of dial use TLS.
+	secure func(net.Conn) net.Conn
 }
 
 // startWithCellgate starts cellgate and the proxy. Timeouts are long, so that a busy machine does
 // not make the proxy fail open.
-func (k proxyKind) startWithCellgate(t *testing.T, flags []string, edits ...string) (*frontProxy, *harness.Gate) {
+func (k proxyKind) startWithCellgate(t testing.TB, flags []string, edits ...string) (*frontProxy, *harness.Gate) {
 	t.Helper()
 	realredis.Tool(t, k.program)
 	g := harness.StartCellgate(t, append([]string{harness.LongStoreTimeout, "--headers=quota"}, flags...)...)
@@ -94,33 +115,38 @@ func (k proxyKind) startWithCellgate(t *testing.T, flags []string, edits ...stri
 	return k.start(t, address, append(edits, k.timeout, "60s")...), g
 }
 
+// examplePort matches a port in the proxies' files, but no part of a longer number.
+var examplePort = regexp.MustCompile(`\b(8000|8001|3000|8080|8081)\b`)
+
 // start runs the proxy's files with free ports, after edits: pairs of old and new text.
-func (k proxyKind) start(t *testing.T, gateAddress string, edits ...string) *frontProxy {
+func (k proxyKind) start(t testing.TB, gateAddress string, edits ...string) *frontProxy {
 	t.Helper()
 	program, dir := realredis.Tool(t, k.program), t.TempDir()
 	port := testenv.FreePort(t)
-	p := &frontProxy{proxyKind: k, t: t, url: "http://" + testenv.Address(port), client: harness.GateHTTP, served: new(atomic.Int64)}
+	p := &frontProxy{proxyKind: k, t: t, dir: dir, url: "http://" + testenv.Address(port), client: harness.GateHTTP, served: new(atomic.Int64)}
 	application := httptest.NewServer(http.HandlerFunc(p.serveApplication))
 	t.Cleanup(application.Close)
 	_, applicationPort, _ := net.SplitHostPort(application.Listener.Addr().String())
 	_, gatePort, _ := net.SplitHostPort(gateAddress)
 
-	local := strings.NewReplacer(append(edits,
-		"8000", fmt.Sprint(port), "8001", fmt.Sprint(testenv.FreePort(t)),
-		"3000", cmp.Or(k.application, applicationPort), "8080", gatePort, "8081", gatePort,
-		"deploy/cellgate", dir,
+	ports := map[string]string{
+		"8000": fmt.Sprint(port), "8001": fmt.Sprint(testenv.FreePort(t)),
+		"3000": cmp.Or(k.application, applicationPort), "8080": gatePort, "8081": gatePort,
+	}
+	local := strings.NewReplacer(
+		"deploy/cellgate", dir, "/tmp/nginx/proxy", filepath.Dir(testenv.SocketPath(t)),
 		// No worker outlives a killed nginx. Its default group, nobody, may not exist.
 		"daemon off;", "daemon off; master_process off; user daemon;",
-	)...)
+	)
 	all := ""
 	for _, name := range k.files {
 		text, err := os.ReadFile(filepath.Join("../../deploy/cellgate", name))
-		if err == nil {
-			err = os.WriteFile(filepath.Join(dir, name), []byte(local.Replace(string(text))), 0o600)
-		}
 		if err != nil {
 			t.Fatal(err)
 		}
+		edited := strings.NewReplacer(edits...).Replace(string(text))
+		edited = examplePort.ReplaceAllStringFunc(edited, func(port string) string { return ports[port] })
+		harness.WriteText(t, filepath.Join(dir, filepath.Base(name)), local.Replace(edited))
 		all += string(text)
 	}
 	for i := 0; i < len(edits); i += 2 {
@@ -134,6 +160,7 @@ func (k proxyKind) start(t *testing.T, gateAddress string, edits ...string) *fro
 		arguments[i] = strings.Replace(arguments[i], "DIR", dir, 1)
 	}
 	process := harness.LaunchGate(t, program, []string{"HOME=" + dir}, arguments...)
+	p.process = process
 
 	harness.WaitFor(t, "the proxy listens or has ended", func() bool {
 		conn, err := net.Dial("tcp", testenv.Address(port))
@@ -436,10 +463,9 @@ func TestCellgateProxyQuestions(t *testing.T) {
 func TestCellgateNginxLocations(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	p, _ := nginxProxy.startWithCellgate(t, []string{slowExampleRules(t)}, "location / {", `
+	p, _ := nginxProxy.startWithCellgate(t, []string{slowExampleRules(t)}, nginxSiteLine, nginxSiteLine+`
 		location /files { try_files /missing /fallback; }
-		location /private { deny all; }
-		location / {`)
+		location /private { deny all; }`)
 	reply := p.send("GET /files")
 	if !strings.HasPrefix(reply.body, "application: GET /fallback") {
 		t.Errorf("got %d %q", reply.status, reply.body)
@@ -449,7 +475,8 @@ func TestCellgateNginxLocations(t *testing.T) {
 	p.refuses(404, "GET /_cellgate")
 }
 
-// TestCellgateNginxKeepsARefusal has nginx dispatch a refused request again, for its error pages.
+// TestCellgateNginxKeepsARefusal: no error page of the site leads a refused request to the application.
+// The front block can have a page of its own.
 func TestCellgateNginxKeepsARefusal(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
@@ -459,12 +486,15 @@ descriptors: [{key: client, rate_limit: {unit: day, requests_per_unit: 0}}]
 check: {descriptors: [{entries: [{key: client, from: address}]}]}
 `)
 	for _, kind := range []proxyKind{nginxProxy, nginxBudget} {
-		p, _ := kind.startWithCellgate(t, []string{rules}, "location / {", `
+		p, _ := kind.startWithCellgate(t, []string{rules},
+			nginxHTTPLine, nginxHTTPLine+"recursive_error_pages on; error_page 403 429 = /;",
+			nginxSiteLine, nginxSiteLine+"location /front { error_page 403 404 = /; recursive_error_pages off; }")
+		p.refuses(429, "GET /front", demoKey)
+
+		p, _ = kind.startWithCellgate(t, []string{rules}, nginxFrontLine, nginxFrontLine+`
 			recursive_error_pages on;
 			error_page 429 /sorry;
-			location /front { error_page 403 404 = /; recursive_error_pages off; }
-			location / {`)
-		p.refuses(403, "GET /front", demoKey)
+			location = /sorry { auth_request off; proxy_pass $gate_site; }`)
 		if reply := p.send("GET /", demoKey); reply.status != 429 || !strings.Contains(reply.body, "GET /sorry") {
 			t.Errorf("%s: the page for 429 is %d %q", kind.files[0], reply.status, reply.body)
 		}

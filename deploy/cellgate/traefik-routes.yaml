@@ -5,9 +5,7 @@
 http:
   routers:
     application:
-      entryPoints: [web]
       rule: PathPrefix(`/`)
-      middlewares: [own-headers, cellgate]
       service: application
 
     # forwardAuth waits 30 seconds for a stalled service and answers 500 when the service fails. It
@@ -15,7 +13,8 @@ http:
     # into a 200.
     check:
       entryPoints: [check]
-      rule: PathPrefix(`/check`)
+      rule: PathPrefix(`/`)
+      priority: 2000000000 # No other router may answer in cellgate's place.
       middlewares: [fail-open]
       service: cellgate
 
