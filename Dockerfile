@@ -2,8 +2,8 @@
 #
 #     docker build -t cellserver .
 #     mkdir -p ~/.cellserver/passwords && chmod 700 ~/.cellserver
-#     echo PASSWORD >~/.cellserver/passwords/default
-#     docker run -p 6379:6379 -v ~/.cellserver/passwords:/etc/passwords:ro \
+#     test -s ~/.cellserver/passwords/default || openssl rand -hex 16 >~/.cellserver/passwords/default
+#     docker run -p 127.0.0.1:6379:6379 -v ~/.cellserver/passwords:/etc/passwords:ro \
 #         -v cellserver:/data cellserver --password-dir /etc/passwords
 #
 # Without a password protected-mode turns away everyone outside the container. What follows the image's name are directives; a

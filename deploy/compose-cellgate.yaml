@@ -1,6 +1,7 @@
-# cellgate with cellserver as its store, for a proxy on the host:
+# cellgate with cellserver as its store, for a proxy on the host.
+# Export a password as PASSWORD first, such as the output of "openssl rand -hex 16".
 #
-#     PASSWORD=... docker compose -f deploy/compose-cellgate.yaml up
+#     docker compose -f deploy/compose-cellgate.yaml up
 #     curl -i localhost:8080/check
 #
 # The store reads the example policies.conf beside this file. For your own, set POLICIES to the folder

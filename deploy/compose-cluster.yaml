@@ -1,7 +1,8 @@
 # A master with two replicas, to try automatic failover. In production, each node has its own machine.
+# Export a password as PASSWORD first, such as the output of "openssl rand -hex 16".
 #
-#     PASSWORD=... docker compose -f deploy/compose-cluster.yaml up
-#     PASSWORD=... docker compose -f deploy/compose-cluster.yaml run --rm cli -h cellserver -p 6380 CL.THROTTLE user:1 15 30 60
+#     docker compose -f deploy/compose-cluster.yaml up
+#     docker compose -f deploy/compose-cluster.yaml run --rm cli -h cellserver -p 6380 CL.THROTTLE user:1 15 30 60
 #
 # Any Redis client in this file's network can use cellserver:6380. That name leads to all nodes that run.
 #

@@ -1,6 +1,7 @@
-# The server behind an application:
+# The server behind an application.
+# Export a password as PASSWORD first, such as the output of "openssl rand -hex 16".
 #
-#     PASSWORD=... docker compose -f deploy/compose.yaml up
+#     docker compose -f deploy/compose.yaml up
 #
 # It reads the example policies.conf beside this file. For your own, set POLICIES to the folder that
 # has your policies.conf, such as POLICIES=$PWD/limits. The container's user must be able to read both.

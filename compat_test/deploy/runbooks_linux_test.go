@@ -105,7 +105,7 @@ func TestRunbookNodeUser(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	f := newFleet(t)
-	masters := f.create(1, passwordLines+harness.CodeBlocks(t, securityPage, "A user for the nodes", 1)[0])
+	masters := f.create(1, passwordLines+strings.ReplaceAll(harness.CodeBlocks(t, securityPage, "A user for the nodes", 1)[0], "<its password>", "SECRET"))
 	f.spend()
 	removal := submatch(t, "`(ACL SETUSER node .*?)`", harness.DocSection(t, securityPage, "Changing a password"))
 	forNode := strings.NewReplacer("SETUSER default", "SETUSER node",

@@ -41,7 +41,7 @@ func TestManualHasTheShippedUsers(t *testing.T) {
 	if shipped := slices.Sorted(maps.Keys(users)); !slices.Equal(listed, shipped) {
 		t.Errorf("security.md lists the users %v, want %v", listed, shipped)
 	}
-	if example := indentedCommands(section); len(example) != 1 || !slices.Contains(documentedUsers(t), example[0]) {
+	if example := indentedCommands(section); len(example) != 1 || !slices.Contains(documentedUsers(t), strings.Replace(example[0], "<its password>", userPassword("sync"), 1)) {
 		t.Errorf("security.md has %q, want one line of users.acl with a password", example)
 	}
 

@@ -74,7 +74,7 @@ func testRun(s harness.Shell) {
 	awaitHealthy(s, container)
 	s.Want(inManual(s.T, "start/install.md", "In Docker", 1)+" | xargs", "0 16 15 -1 2")
 	s.WantRefused("redis-cli -e PING", "NOAUTH")
-	ledger := keepLedger(s.T, "the client", plainCaller(s.T, redis.Options{Password: "PASSWORD"}))
+	ledger := keepLedger(s.T, "the client", plainCaller(s.T, redis.Options{Password: s.Run("cat ~/.cellserver/passwords/default")}))
 
 	s.Run("docker kill " + container + "; docker rm " + container)
 	container = s.Run(detached(commands))
@@ -124,7 +124,7 @@ func testReplaceRedis(s harness.Shell) {
 
 // composeUp returns the first command of a Compose file's header, made to return once all is healthy, and the second.
 func composeUp(t *testing.T, file string) (up, next string) {
-	up, next = splitCommands(strings.ReplaceAll(inHeader(t, file, 0), "PASSWORD=... ", ""))
+	up, next = splitCommands(inHeader(t, file, 0))
 	return up + " --wait", next
 }
 

@@ -205,7 +205,7 @@ func (r *release) changePoliciesAndPassword(s harness.Shell) {
 	before := s.Run(pods)
 	harness.WriteText(s.T, "../../policies.conf", podPolicies+"new day 777/day\n")
 	s.Run(inManual(s.T, kubernetesPage, "Changing a release", 0))
-	s.Run(strings.Replace(inManual(s.T, kubernetesPage, "Changing a password", 0), "OLD", r.app, 1))
+	s.With("OLD="+r.app, "NEW=NEW").Run(inManual(s.T, kubernetesPage, "Changing a password", 0))
 	for pod := range 3 {
 		cli := r.cli(fmt.Sprintf("cellserver-%d.cellserver-pods", pod))
 		await(s, cli+"CL.POLICY LIST | grep 777/day")

@@ -70,7 +70,7 @@ func TestManualsUserOfOneOrganisation(t *testing.T) {
 		t.Fatal(err)
 	}
 	expectReplies(t, dial(t, startServer(t, policyFileWith(t, ticketPolicies))), `
-		ACL SET`+regexp.MustCompile(`user acme on .*`).FindString(string(page))+` => OK
+		ACL SET`+strings.Replace(regexp.MustCompile(`user acme on .*`).FindString(string(page)), "<its password>", "ACME_PASSWORD", 1)+` => OK
 		AUTH acme ACME_PASSWORD => OK
 		CL.RESERVE r 60000 {acme}alice api 1 acme tokens 5 => [0 *
 		CL.SETTLE r 60000 0 {acme}alice api 1 acme tokens 5 => [0 *
