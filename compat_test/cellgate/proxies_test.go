@@ -162,13 +162,19 @@ func (k proxyKind) start(t testing.TB, gateAddress string, edits ...string) *fro
 	process := harness.LaunchGate(t, program, []string{"HOME=" + dir}, arguments...)
 	p.process = process
 
-	harness.WaitFor(t, "the proxy listens or has ended", func() bool {
-		conn, err := net.Dial("tcp", testenv.Address(port))
-		if err == nil {
-			conn.Close()
-		}
-		return err == nil || process.HasEnded()
-	})
+	// Caddy and Traefik have a second port for checks, which may open after the first.
+	for _, name := range []string{"8000", "8001"} {
+		harness.WaitFor(t, "the proxy listens or has ended", func() bool {
+			if !strings.Contains(all, name) {
+				return true
+			}
+			conn, err := net.Dial("tcp", "127.0.0.1:"+ports[name])
+			if err == nil {
+				conn.Close()
+			}
+			return err == nil || process.HasEnded()
+		})
+	}
 	if process.HasEnded() {
 		t.Fatalf("%s does not start", k.program)
 	}

@@ -281,3 +281,35 @@ func TestCellgateProxyChecksLargeHeaders(t *testing.T) {
 		}
 	})
 }
+
+// TestCellgateProxyRefusesWhileDown follows each file's comment, and the manual's health check for nginx.
+func TestCellgateProxyRefusesWhileDown(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	forEachCheckProxy(t, func(t *testing.T, kind proxyKind) {
+		health := regexp.MustCompile("location = /health [^`]*").FindString(harness.DocSection(t, "how-to/proxies.md", "When cellgate is down"))
+		c := map[string]struct {
+			status int
+			edits  []string
+		}{
+			"nginx":   {500, []string{"error_page 502 503 504", "error_page 503", nginxFrontLine, nginxFrontLine + health}},
+			"caddy":   {502, []string{"handle_errors {\n\t\trespond 204\n\t}", ""}},
+			"traefik": {500, []string{"http://127.0.0.1:8001", "http://127.0.0.1:8080"}},
+		}[kind.program]
+		p := kind.start(t, testenv.Address(testenv.FreePort(t)), c.edits...)
+		p.refuses(c.status, "GET /")
+		if kind.program == "nginx" {
+			p.passes(200, "GET /health")
+		}
+	})
+}
+
+// TestCellgateCaddyAfterAuthentication: only somebody with ada's password can spend her limit.
+func TestCellgateCaddyAfterAuthentication(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	p, _ := caddyProxy.startWithCellgate(t, []string{"--rules=" + harness.WriteGateRules(t, siteRules)},
+		"import cellgate", "basicauth {\nada "+rightPassword+"\n}\nrequest_header X-Try {http.auth.user.id}\nimport cellgate")
+	p.refuses(401, "GET /", basicLogin("ada", "guess"), "X-Try: ada")
+	p.passes(200, "GET /", basicLogin("ada", "right"), "X-Try: a")
+	p.refuses(429, "GET /", basicLogin("ada", "right"), "X-Try: b")
+}
