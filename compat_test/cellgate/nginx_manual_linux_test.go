@@ -44,7 +44,7 @@ func TestCellgateNginxManual(t *testing.T) {
 	blocks := harness.CodeBlocks(t, "how-to/proxies.md", "nginx", 3)
 	install, unit, plain := blocks[0], blocks[1], blocks[2]
 	secure := harness.CodeBlocks(t, "how-to/proxies.md", "TLS", 1)[0]
-	_, removeSockets, _ := strings.Cut(unit, "ExecStartPre=")
+	_, removeSockets, _ := strings.Cut(unit, "ExecStartPre=-")
 	mustRun(install + "chmod 755 /etc/nginx; echo 'ada:{PLAIN}right' >/etc/nginx/passwords; chmod 644 /etc/nginx/passwords\n" +
 		"sed -i 's/127.0.0.1:8080/" + g.HTTP + "/; s/100ms/60s/' /etc/nginx/cellgate-*.conf")
 	const site = `satisfy any; allow ` + office + `; deny all; auth_basic staff; auth_basic_user_file passwords; location / { empty_gif; }`
