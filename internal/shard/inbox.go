@@ -30,7 +30,9 @@ func (in *Inbox[R]) Push(e *Envelope[R]) {
 }
 
 // IsEmpty reports whether there is nothing to deliver. Only the receiver may call it.
-func (in *Inbox[R]) IsEmpty() bool { return in.top.Load() == nil && in.taken == nil && len(in.deferred) == 0 }
+func (in *Inbox[R]) IsEmpty() bool {
+	return in.top.Load() == nil && in.taken == nil && len(in.deferred) == 0
+}
 
 // Drain delivers all messages, oldest first. If the receiver may not use its shard now, the messages that need the shard wait
 // until a later call. A message may call Drain too, which then goes on with the messages behind it.
