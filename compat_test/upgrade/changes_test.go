@@ -16,21 +16,6 @@ web:trial  n      100/1000h
 web:big    n      100/100h burst 500
 `
 
-// These commands run at billingTime. They are recorded in the fixtures, so only add to them for a later release.
-var (
-	billingTimeCommands = []string{
-		"CL.ASSIGN minutes CYCLE 15T18:30", "CL.CHECK minutes api 10",
-		"CL.ASSIGN zoned CYCLE 31T06:05:07@Europe/Berlin", "CL.ASSIGN zoned EXTRA api month 500", "CL.CHECK zoned api 1200",
-		"CL.ASSIGN tonight CYCLE 22T18:30", "CL.CHECK tonight api 30",
-	}
-	// Each caller gets one kind of note: on a fresh month, on the end of a trial, and on an end that lowers a burst.
-	noteCommands = []string{
-		"CL.CHECK fresh api 300", "CL.ASSIGN fresh CYCLE 22T11:00", "CL.CHECK fresh api 50", "CL.ASSIGN fresh CYCLE 10",
-		"CL.ASSIGN trial PLAN trial EX 3600", "CL.CHECK trial web 80",
-		"CL.ASSIGN cut PLAN big EX 3600", "CL.CHECK cut web 400",
-	}
-)
-
 // testClockArgs lets a server that has loaded a snapshot move its clock.
 const testClockArgs = policyArgs + " --test-mode yes --enable-debug-command yes"
 
