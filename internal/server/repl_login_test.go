@@ -1,19 +1,29 @@
 package server
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 )
 
+// awaitLoginVerdict has a replica open new connections to its master until it reports that they are refused, or that they are not.
+// The keys arrive before the link counts as up, and the replica's own exchange can overwrite a verdict with an older one.
+func awaitLoginVerdict(t *testing.T, replica *Server, isRefused bool) {
+	t.Helper()
+	link := replica.status().link
+	eventually(t, "the link is up", link.IsUp)
+	eventually(t, fmt.Sprint("the replica reports a refused login: ", isRefused), func() bool {
+		replica.exchangeProfiles(replica.health.Profile())
+		return link.RefusesLogin() == isRefused
+	})
+}
+
 // expectLoginIsFine has a replica open a new connection to its master, and fails if either sees a fault in that.
 func expectLoginIsFine(t *testing.T, replica *Server, master *client) {
 	t.Helper()
-	replica.exchangeProfiles(replica.health.Profile())
-	if replica.status().link.RefusesLogin() {
-		t.Error("the replica reports that it cannot log in")
-	}
+	awaitLoginVerdict(t, replica, false)
 	if stats := master.run("INFO errorstats"); strings.Contains(stats, "errorstat_ERR") || strings.Contains(stats, "errorstat_WRONGPASS") {
 		t.Errorf("the master has refused a login: %s", stats)
 	}
@@ -37,9 +47,7 @@ func TestReplicaLogsInWithItsOwnPassword(t *testing.T) {
 	expectLoginIsFine(t, replica, m)
 
 	m.expect("CONFIG SET requirepass second", "OK")
-	if replica.exchangeProfiles(replica.health.Profile()); !replica.status().link.RefusesLogin() {
-		t.Error("the replica does not report that its master has another password")
-	}
+	awaitLoginVerdict(t, replica, true)
 	r.expect("CONFIG SET requirepass second", "OK")
 	m.expect("CLIENT KILL TYPE replica", "1")
 	m.expect("DEL k", "1")
