@@ -2,6 +2,7 @@ package server
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -66,9 +67,15 @@ func startFromCopy(t *testing.T, s *Server) *Server {
 	t.Helper()
 	return startServer(t, func(c *Config) {
 		c.AppendOnly, c.StrictLoad = s.config().AppendOnly, true
-		if err := os.CopyFS(c.Dir, os.DirFS(s.config().Dir)); err != nil {
-			t.Fatal(err)
-		}
+		// The server runs on, and may remove a file that the copy has just listed, as it does after a promotion.
+		eventually(t, "the files are copied", func() bool {
+			c.Dir = t.TempDir()
+			err := os.CopyFS(c.Dir, os.DirFS(s.config().Dir))
+			if err != nil && !errors.Is(err, os.ErrNotExist) {
+				t.Fatal(err)
+			}
+			return err == nil
+		})
 	})
 }
 
