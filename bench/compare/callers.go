@@ -7,95 +7,106 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"os"
-	"sync"
-	"sync/atomic"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 )
-
-// callersName is the tool's first argument when it starts itself to call through a client library. The
-// second is a job in JSON. The process reads lengths of time from its input, in nanoseconds. For each,
-// it calls for that long and prints the number of calls. A length of 0 has it call each key once.
-const callersName = "callers"
 
 // warmUpShare is the share of a turn's length for which the same calls run beforehand, so that
 // connections are open and buffers have grown.
 const warmUpShare = 0.2
 
-// A job is what a process of callers does.
+// A job is the argument, in JSON, of a program in bench/clients.
+//
+// With Listen, the program serves one route over HTTP at that address. Otherwise it is a process of callers,
+// which reads lengths of time from its input, in nanoseconds. For each, it calls for that long on random keys,
+// and prints the number of calls. The Go program calls each key once if the length is 0. A call that is
+// refused, or that the store did not decide, ends the process.
 type job struct {
-	Client        string // a key of clients
-	Port          int    // of the store or the service, on 127.0.0.1
+	Interface     string // a library, a framework, or a protocol of the Go program
+	Call          string // one of the constants below
+	URL           string // of the store; for a protocol, the address of the service
+	Cluster       bool
+	Listen        string
 	Keys, Callers int
 }
 
-// A decider makes a caller's call on a key. Unless the call is allowed, it returns an error.
-type decider func(ctx context.Context, caller, key int) error
+// The calls of a job.
+const (
+	noLimit     = "none"
+	peerCall    = "peer"
+	ruleCall    = "rule"
+	closedCall  = "closed" // a rule that fails closed
+	policyCall  = "policy"
+	reserveCall = "reserve" // a reservation on the policy, and its settlement at another cost
+)
 
-var clients = map[string]func(job) (decider, error){
-	ourLibrary: job.viaLimiter,
-	redisRate:  job.viaRedisRate,
-	grpcClient: job.viaGRPC,
+// The protocols of the Go program.
+const (
+	viaGRPC  = "grpc"
+	viaGet   = "get"
+	viaCheck = "check"
+	viaJSON  = "json"
+)
+
+// A checkout is a tree of the project, whose libraries run under this tree's programs in bench/clients.
+type checkout struct {
+	dir       string
+	programs  string // this tree's bench/clients
+	goProgram string
 }
 
-// runCallers is the process of callers.
-func runCallers(ctx context.Context, encoded string, in io.Reader, out io.Writer) error {
-	var j job
-	if err := json.Unmarshal([]byte(encoded), &j); err != nil || clients[j.Client] == nil {
-		return fmt.Errorf("not a job: %s", encoded)
+// openCheckout builds the Go program for the tree in dir, or for this tree if that is empty.
+func (b *bench) openCheckout(ctx context.Context, dir string) (*checkout, error) {
+	output, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}").Output()
+	folder, folderErr := b.newFolder(nil)
+	if err := errors.Join(err, folderErr); err != nil {
+		return nil, err
 	}
-	decide, err := clients[j.Client](j)
-	if err != nil {
-		return err
+	root := strings.TrimSpace(string(output))
+	if dir == "" {
+		dir = root
 	}
-	for {
-		var length time.Duration
-		if _, err := fmt.Fscanln(in, &length); err != nil {
-			return err
-		}
-		calls, err := j.call(ctx, decide, length)
-		if err != nil {
-			return err
-		}
-		fmt.Fprintln(out, calls)
-	}
+	c := &checkout{dir, filepath.Join(root, "bench", "clients"), filepath.Join(folder, "callers")}
+	sources, _ := filepath.Glob(filepath.Join(c.programs, "go", "*.go")) // the pattern is valid
+	return c, c.build(ctx, c.goProgram, slices.DeleteFunc(sources, func(name string) bool { return strings.HasSuffix(name, "_test.go") })...)
 }
 
-// call has each caller call as fast as it is answered, at least once, and returns the number of calls.
-func (j job) call(ctx context.Context, decide decider, length time.Duration) (int64, error) {
-	ctx, fail := context.WithCancelCause(ctx)
-	defer fail(nil)
-	var over atomic.Bool
-	defer time.AfterFunc(length, func() { over.Store(true) }).Stop()
-	nextKey := func(caller, n int) (key int, more bool) {
-		if length == 0 {
-			key = n*j.Callers + caller
-			return key, key < j.Keys
-		}
-		return rand.IntN(j.Keys), n == 0 || !over.Load()
+func (c *checkout) build(ctx context.Context, binary string, sources ...string) error {
+	build := exec.CommandContext(ctx, "go", append([]string{"build", "-o", binary}, sources...)...)
+	build.Dir = c.dir
+	if output, err := build.CombinedOutput(); err != nil {
+		return fmt.Errorf("go build in %s: %w\n%s", c.dir, err, output)
 	}
-	var calls atomic.Int64
-	var callers sync.WaitGroup
-	for caller := range j.Callers {
-		callers.Go(func() {
-			own, cancel := context.WithCancel(ctx) // as a request has
-			defer cancel()
-			for n := 0; ; n++ {
-				key, more := nextKey(caller, n)
-				if !more {
-					calls.Add(int64(n))
-					return
-				}
-				if err := decide(own, caller, key); err != nil {
-					fail(err)
-					return
-				}
-			}
-		})
+	return nil
+}
+
+// argv returns the command line of the program that does a job. All languages trust the file tlsFile.
+func (c *checkout) argv(j job) []string {
+	encoded, _ := json.Marshal(j) // which holds nothing that could fail
+	argv := []string{"env", "SSL_CERT_FILE=" + tlsFile, "NODE_EXTRA_CA_CERTS=" + tlsFile,
+		"PYTHONPATH=" + filepath.Join(c.dir, "clients", "python", "src")}
+	script := "callers"
+	if j.Listen != "" {
+		script = "application"
 	}
-	callers.Wait()
-	return calls.Load(), context.Cause(ctx)
+	switch interfaces[j.Interface].language {
+	case python:
+		return append(argv, "python3", "-B", filepath.Join(c.programs, "python", script+".py"), string(encoded))
+	case node:
+		return append(argv, "node", filepath.Join(c.programs, "node", script+".mjs"), string(encoded), c.dir)
+	}
+	return append(argv, c.goProgram, string(encoded))
+}
+
+// jobCommand returns the command for a job, on the clients' cores and with the sizes of the run.
+func (b *bench) jobCommand(tree *checkout, j job) (*exec.Cmd, error) {
+	j.Keys, j.Callers = b.keys, b.clients
+	both, err := certificate()
+	folder, folderErr := b.newFolder(map[string]string{tlsFile: string(both)})
+	return pinned(b.clientCores, folder, tree.argv(j)...), errors.Join(err, folderErr)
 }
 
 // callers is the tool's side of a process of callers.
@@ -105,30 +116,14 @@ type callers struct {
 	counts  *bufio.Reader
 }
 
-// startCallers starts a process on the clients' cores, which calls the port through one of clients.
-func (b *bench) startCallers(client string, port int) (*callers, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
-	}
-	return b.launchCallers(client, self, callersName, b.job(client, port))
-}
-
-// job returns the argument for a process of callers.
-func (b *bench) job(client string, port int) string {
-	encoded, _ := json.Marshal(job{client, port, b.keys, b.clients}) // which holds nothing that could fail
-	return string(encoded)
-}
-
-func (b *bench) launchCallers(name string, argv ...string) (*callers, error) {
-	folder, folderErr := b.newFolder(nil)
-	command := pinned(b.clientCores, folder, argv...)
+func (b *bench) startCallers(tree *checkout, j job) (*callers, error) {
+	command, err := b.jobCommand(tree, j)
 	lengths, inErr := command.StdinPipe()
 	counts, outErr := command.StdoutPipe()
-	if err := errors.Join(folderErr, inErr, outErr); err != nil {
+	if err := errors.Join(err, inErr, outErr); err != nil {
 		return nil, err
 	}
-	p, err := b.launch(name, command)
+	p, err := b.launch(strings.TrimSpace(j.Interface+" "+j.Call), command)
 	return &callers{p, lengths, bufio.NewReader(counts)}, err
 }
 
@@ -144,43 +139,40 @@ func (c *callers) callFor(ctx context.Context, length time.Duration) (calls int6
 	return calls, nil
 }
 
-// createKeys calls each key once. Otherwise the faster contender would mostly update keys while the
-// slower one still creates them.
-func (b *bench) createKeys(ctx context.Context, client string, port int) error {
-	c, err := b.startCallers(client, port)
-	if err != nil {
-		return err
-	}
-	defer c.kill()
-	_, err = c.callFor(ctx, 0)
-	return err
+// A cost is what some calls have taken.
+type cost struct {
+	calls        int64
+	elapsed, cpu time.Duration
 }
 
-// costOfCallers measures a turn of a new process of callers. It counts the CPU time of the store and of
-// the service, or, where the service is nil, of the store and the callers.
-func (b *bench) costOfCallers(ctx context.Context, client string, port int, store *server, service *process) (figures, error) {
-	c, err := b.startCallers(client, port)
-	if err != nil {
-		return nil, err
+// callColumns are the figures of a cost. With several callers, the time is that between two answers.
+var callColumns = []string{timeColumn, cpuColumn}
+
+const timeColumn = "µs a call"
+
+// addTurn has the callers call for a length of time, and adds that and the CPU time of some processes.
+func (sum *cost) addTurn(ctx context.Context, c *callers, length time.Duration, counted ...*process) error {
+	before, beforeErr := cpuTime(counted...)
+	began := time.Now()
+	calls, err := c.callFor(ctx, length)
+	sum.elapsed += time.Since(began)
+	after, afterErr := cpuTime(counted...)
+	sum.calls, sum.cpu = sum.calls+calls, sum.cpu+after-before
+	return errors.Join(beforeErr, err, afterErr)
+}
+
+func (sum cost) figures() figures {
+	return figures{timeColumn: micros(sum.elapsed) / float64(sum.calls), cpuColumn: micros(sum.cpu) / float64(sum.calls)}
+}
+
+// turnOf returns the turn of a row that counts the CPU time of some processes.
+func (b *bench) turnOf(c *callers, counted ...*process) func(context.Context) (figures, error) {
+	return func(ctx context.Context) (figures, error) {
+		var sum cost
+		if _, err := c.callFor(ctx, 1+time.Duration(warmUpShare*float64(b.length))); err != nil {
+			return nil, err
+		}
+		err := sum.addTurn(ctx, c, b.length, counted...)
+		return sum.figures(), err
 	}
-	defer c.kill()
-	if service == nil {
-		service = c.process
-	}
-	if _, err := c.callFor(ctx, 1+time.Duration(warmUpShare*float64(b.length))); err != nil {
-		return nil, err
-	}
-	if err := store.settle(ctx); err != nil {
-		return nil, err
-	}
-	var calls int64
-	var elapsed time.Duration
-	cpu, err := store.cpuOf(ctx, func(begin func()) (err error) {
-		begin()
-		began := time.Now()
-		calls, err = c.callFor(ctx, b.length)
-		elapsed = time.Since(began)
-		return err
-	}, service)
-	return cpuFigures(calls, cpu, elapsed), err
 }

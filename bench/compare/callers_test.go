@@ -1,67 +1,22 @@
 package main
 
 import (
-	"context"
-	"errors"
-	"sync/atomic"
+	"strings"
 	"testing"
-	"time"
 
-	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
-	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/proto"
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
-
-func TestCallersCallEachKeyOnce(t *testing.T) {
-	var seen [100]atomic.Int32
-	calls, err := job{Keys: len(seen), Callers: 7}.call(t.Context(), func(_ context.Context, _, key int) error {
-		seen[key].Add(1)
-		return nil
-	}, 0)
-	for key := range seen {
-		if n := seen[key].Load(); n != 1 || calls != 100 || err != nil {
-			t.Fatalf("%d of %d calls on key %d, %v", n, calls, key, err)
-		}
-	}
-}
-
-func TestFailedDecisionEndsCallers(t *testing.T) {
-	timeout := errors.New("timeout")
-	_, err := job{Keys: 2, Callers: 3}.call(t.Context(), func(context.Context, int, int) error { return timeout }, time.Hour)
-	if !errors.Is(err, timeout) {
-		t.Errorf("error %v, want that of the decision", err)
-	}
-}
 
 // Redis has no CL.THROTTLE, so the Limiter decides in process.
 func TestDegradedDecisionFails(t *testing.T) {
-	if err := smallBench(t).createKeys(t.Context(), ourLibrary, startRedis(t).port); err == nil {
-		t.Error("decisions without the store were measured")
+	b, store := smallBench(t), startRedis(t)
+	tree, err := b.openCheckout(t.Context(), "")
+	if err != nil {
+		t.Fatal(err)
 	}
-}
-
-func TestKeyNames(t *testing.T) {
-	if got := keyNames(1001)(1000); got != "k:0000001000" {
-		t.Errorf("got %q", got)
-	}
-}
-
-func TestGateReplyChecks(t *testing.T) {
-	const matched = `"statuses": [{"code": "OK", "currentLimit": {"requestsPerUnit": 1}}]`
-	for reply, valid := range map[string]bool{
-		`{"overallCode": "OK", ` + matched + `}`:              true,
-		`{"overallCode": "OVER_LIMIT", ` + matched + `}`:      false,
-		`{"overallCode": "OK", "statuses": [{"code": "OK"}]}`: false,
-		`{` + matched + `}`:                                   false,
-	} {
-		var response rlsv3.RateLimitResponse
-		if err := protojson.Unmarshal([]byte(reply), &response); err != nil {
-			t.Fatal(err)
-		}
-		encoded, _ := proto.Marshal(&response)
-		if err := checkGateReply(encoded); (err == nil) != valid {
-			t.Errorf("%s: error %v", reply, err)
-		}
+	_, err = b.startLibrary(t.Context(), tree, job{Interface: "go", Call: ruleCall, URL: "redis://" + testenv.Address(store.port)}, store)
+	if err == nil || !strings.Contains(err.Error(), "the store did not allow") {
+		t.Errorf("error %v, want that of a decision without the store", err)
 	}
 }
 

@@ -22,21 +22,27 @@ const (
 // gateRules has a limit that no user reaches.
 const gateRules = "domain: api\ndescriptors:\n- {key: user, rate_limit: {unit: year, requests_per_unit: 1000000000}}\n"
 
+// checkRules has cellgate's /check take the user from a header.
+const checkRules = "check:\n  descriptors:\n  - entries: [{key: user, header: X-User}]\n"
+
 // inProcessColumn shows whether a turn counts. When its store is late, cellgate decides in process, which saves CPU time.
 const inProcessColumn = "% not decided by the store"
 
 func defineCellgate(p *plan, flags *flag.FlagSet) {
 	flags.StringVar(&p.gate, "cellgate", "", "cellgate binary (default: build ./cmd/cellgate)")
+	shareCores(flags)
 }
 
 // cellgate measures cellgate on cellserver beside envoyproxy/ratelimit on Redis.
 func (b *bench) cellgate(ctx context.Context) error {
-	if err := b.build(ctx, ourGate, &b.gate); err != nil {
+	tree, err := b.openCheckout(ctx, "")
+	if err := errors.Join(err, b.build(ctx, ourGate, &b.gate)); err != nil {
 		return err
 	}
-	t := cpuTable("The service and its store together")
-	t.columns = append(t.columns, inProcessColumn)
-	for _, service := range []struct{ name, binary, store string }{{ourGate, b.gate, cellserver}, {theirGate, b.ratelimit, plainRedis}} {
+	t := &table{title: "The service and its store together", columns: []string{timeColumn, cpuColumn, inProcessColumn}, compared: 2}
+	for _, service := range []struct{ name, binary, store, route string }{
+		{ourGate, b.gate, cellserver, viaCheck}, {theirGate, b.ratelimit, plainRedis, viaJSON},
+	} {
 		if service.binary == "" {
 			continue
 		}
@@ -45,21 +51,35 @@ func (b *bench) cellgate(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := b.createKeys(ctx, grpcClient, g.grpcPort); err != nil {
-			return err
-		}
-		t.add(g.name, func(ctx context.Context) (figures, error) {
-			before, beforeErr := g.decisions(ctx)
-			f, err := b.costOfCallers(ctx, grpcClient, g.grpcPort, g.store, g.process)
-			after, afterErr := g.decisions(ctx)
-			if err := errors.Join(beforeErr, err, afterErr); err != nil {
-				return nil, err
+		for _, port := range []struct {
+			name, protocol string
+			number         int
+		}{{", gRPC", viaGRPC, g.grpcPort}, {", HTTP", service.route, g.httpPort}} {
+			c, err := b.startCallers(tree, job{Interface: port.protocol, URL: testenv.Address(port.number)})
+			if err == nil { // or the faster contender would mostly update keys, while the slower one creates them
+				_, err = c.callFor(ctx, 0)
 			}
-			f[inProcessColumn] = 100 * (after.inProcess - before.inProcess) / max(1, after.all-before.all)
-			return f, nil
-		}, theirGate)
+			if err != nil {
+				return err
+			}
+			t.add(g.name+port.name, g.withInProcess(b.turnOf(c, g.process, g.store.process)), theirGate+port.name)
+		}
 	}
 	return b.compare(ctx, t, b.rounds)
+}
+
+// withInProcess adds inProcessColumn to the figures of a turn.
+func (g *gate) withInProcess(turn func(context.Context) (figures, error)) func(context.Context) (figures, error) {
+	return func(ctx context.Context) (figures, error) {
+		before, beforeErr := g.decisions(ctx)
+		f, err := turn(ctx)
+		after, afterErr := g.decisions(ctx)
+		if err := errors.Join(beforeErr, err, afterErr); err != nil {
+			return nil, err
+		}
+		f[inProcessColumn] = 100 * (after.inProcess - before.inProcess) / max(1, after.all-before.all)
+		return f, nil
+	}
 }
 
 // A gate is a running rate limit service with a store of its own.
@@ -72,10 +92,14 @@ type gate struct {
 // startGate starts a store and a service on the servers' cores. Both services get the same rules and variables.
 func (b *bench) startGate(ctx context.Context, name, binary, store string) (g *gate, err error) {
 	g = new(gate)
-	if g.store, err = b.start(ctx, store, contender{kind: store}); err != nil {
+	if g.store, err = b.start(ctx, store, contender{kind: store, deployment: defaults}); err != nil {
 		return nil, err
 	}
-	folder, err := b.newFolder(map[string]string{"ratelimit/config/api.yaml": gateRules})
+	rules := gateRules
+	if name == ourGate {
+		rules += checkRules
+	}
+	folder, err := b.newFolder(map[string]string{"ratelimit/config/api.yaml": rules})
 	if err := errors.Join(err, b.reservePorts(&g.grpcPort, &g.httpPort, &g.debugPort)); err != nil {
 		return nil, err
 	}

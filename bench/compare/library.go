@@ -3,77 +3,240 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
-	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
-	"github.com/go-redis/redis_rate/v10"
-	"github.com/redis/go-redis/v9"
-
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
-	"github.com/cellserver/cellserver/limiter"
 )
 
-// Names of the libraries, as the report spells them.
+type language int
+
 const (
-	ourLibrary = "limiter"
-	redisRate  = "redis_rate"
+	golang language = iota
+	python
+	node
 )
 
-// hourlyBurst, at one token an hour, keeps a key alive throughout a run and allows all calls that it will get.
-const hourlyBurst = 500_000
+// interfaces are the ways to use our libraries, each with its usual peer.
+var interfaces = map[string]struct {
+	language  language
+	framework bool
+	peer      string
+}{
+	"go":       {golang, false, "redis_rate"},
+	"python":   {python, false, "limits"},
+	"asyncio":  {python, false, "limits, blocking"},
+	"node":     {node, false, "rate-limiter-flexible"},
+	"net/http": {golang, true, "redis_rate"},
+	"fastapi":  {python, true, "slowapi"},
+	"flask":    {python, true, "Flask-Limiter"},
+	"django":   {python, true, "django-ratelimit"},
+	"express":  {node, true, "express-rate-limit"},
+	"fastify":  {node, true, "@fastify/rate-limit"},
+	"hono":     {node, true, "hono-rate-limiter"},
+}
 
-// library measures package limiter on cellserver beside redis_rate on Redis.
+var (
+	libraries  = []string{"python", "asyncio", "node", "go"}
+	frameworks = []string{"fastapi", "flask", "django", "express", "fastify", "hono", "net/http"}
+)
+
+// The ways in which a library reaches its store.
+const (
+	plainStore   = "plain"
+	tlsStore     = "tls"
+	clusterStore = "cluster" // of one master
+)
+
+// widePolicy is like the policy api, but an application's one caller does not reach its limits.
+const widePolicy = "\nwide minute 10000000/1m\nwide month 1000000000/month\n"
+
+// warmUpTurns is for how many turns' length a new process calls first, so that Node has compiled its code.
+const warmUpTurns = 20
+
+func defineLibrary(p *plan, flags *flag.FlagSet) {
+	p.rows, p.stores = libraries, []string{plainStore}
+	defineNames(flags, &p.rows, "rows", slices.Sorted(maps.Keys(interfaces)))
+	flags.BoolFunc("frameworks", "short for -rows "+strings.Join(frameworks, ","), func(string) error { p.rows = frameworks; return nil })
+	defineNames(flags, &p.stores, "stores", []string{plainStore, tlsStore, clusterStore})
+	defineRelease(p, flags)
+	shareCores(flags)
+}
+
+// shareCores changes the default to two cores for all. A process with one core would hide what it costs to
+// hand a call to another thread.
+func shareCores(flags *flag.FlagSet) {
+	for _, name := range []string{"server-cores", "client-cores"} {
+		cores := flags.Lookup(name)
+		cores.DefValue = "0,1"
+		_ = cores.Value.Set(cores.DefValue) // any string is valid
+	}
+}
+
+// library measures our libraries and their middleware on cellserver, beside their peers on Redis.
 func (b *bench) library(ctx context.Context) error {
-	t := cpuTable("The client and its store together")
-	for _, l := range []struct{ name, store string }{{ourLibrary, cellserver}, {redisRate, plainRedis}} {
-		fmt.Fprintf(b.progress, "starting and filling the store of %s\n", l.name)
-		s, err := b.start(ctx, l.store, contender{kind: l.store})
-		if err != nil {
+	trees, err := b.openCheckouts(ctx)
+	if err != nil {
+		return err
+	}
+	for _, store := range b.stores {
+		for _, name := range b.rows {
+			running := len(b.cleanups)
+			if err := b.compareInterface(ctx, trees, name, store); err != nil {
+				return err
+			}
+			b.closeFrom(running)
+		}
+	}
+	return nil
+}
+
+func (b *bench) compareInterface(ctx context.Context, trees []*checkout, name, store string) error {
+	policies, err := os.ReadFile(filepath.Join(trees[0].dir, "deploy", "policies.conf"))
+	if err != nil {
+		return err
+	}
+	ours, ourJob, ourErr := b.startStore(ctx, contender{kind: cellserver, policies: string(policies) + widePolicy}, store)
+	theirs, theirJob, err := b.startStore(ctx, contender{kind: plainRedis}, store)
+	if err := errors.Join(ourErr, err); err != nil {
+		return err
+	}
+	ourJob.Interface, theirJob.Interface, theirJob.Call = name, name, peerCall
+
+	t := &table{title: fmt.Sprintf("%s, %s store, %d at a time", name, store, b.clients), columns: callColumns, compared: len(callColumns)}
+	calls, start := []string{ruleCall, closedCall, policyCall, reserveCall}, b.startLibrary
+	if interfaces[name].framework {
+		t.title = "What a limit adds in " + t.title
+		calls = []string{ruleCall, policyCall}
+		if start, err = b.besideNoLimit(ctx, trees[0], ourJob); err != nil {
 			return err
 		}
-		if err := errors.Join(b.createKeys(ctx, l.name, s.port), s.requireKeys(ctx, b.keys)); err != nil {
-			return err
+	}
+	peer := interfaces[name].peer
+	turn, err := start(ctx, trees[0], theirJob, theirs)
+	if err != nil {
+		return err
+	}
+	t.add(peer, turn)
+	for i, tree := range trees {
+		for _, ourJob.Call = range calls {
+			if turn, err = start(ctx, tree, ourJob, ours); err != nil {
+				return err
+			}
+			suffix, beside := []string{"", ", " + baseline}[i], peer
+			if ourJob.Call == reserveCall {
+				beside = policyCall + suffix
+			}
+			t.add(ourJob.Call+suffix, turn, beside, ourJob.Call+", "+baseline)
 		}
-		t.add(l.name, func(ctx context.Context) (figures, error) { return b.costOfCallers(ctx, l.name, s.port, s, nil) }, redisRate)
 	}
 	return b.compare(ctx, t, b.rounds)
 }
 
-// keyNames returns the names of keys by their numbers. They are parts of one string, so that a call
-// formats nothing and the garbage collector has nothing to scan.
-func keyNames(count int) func(key int) string {
-	const width = 12
-	text := make([]byte, 0, count*width)
-	for key := range count {
-		text = fmt.Appendf(text, "k:%010d", key)
+// startStore starts a server with its default settings, and returns the part of a job that leads to it.
+func (b *bench) startStore(ctx context.Context, c contender, store string) (s *server, j job, err error) {
+	c.saving, c.tls, j.Cluster = byDefault, store == tlsStore, store == clusterStore
+	if j.Cluster {
+		var bus int
+		if err := b.reservePorts(&bus); err != nil {
+			return nil, j, err
+		}
+		c.options = []string{"--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(bus), "--cluster-announce-ip", "127.0.0.1"}
 	}
-	all := string(text)
-	return func(key int) string { return all[key*width:][:width] }
+	if s, err = b.start(ctx, c.kind, c); err != nil {
+		return nil, j, err
+	}
+	if j.URL = "redis://" + testenv.Address(s.port); c.tls {
+		j.URL = "rediss://" + testenv.Address(s.tlsPort)
+	}
+	if j.Cluster {
+		err = s.takeAllSlots(ctx)
+	}
+	return s, j, err
 }
 
-func (j job) viaLimiter() (decider, error) {
-	// The long timeout keeps a busy machine from degrading decisions that should come from the store.
-	l, err := limiter.New(limiter.Config{URL: "redis://" + testenv.Address(j.Port), Timeout: time.Second, Logger: slog.New(slog.DiscardHandler)})
-	name := keyNames(j.Keys)
-	return func(ctx context.Context, _, key int) error {
-		d := l.Allow(ctx, limiter.Limit{Name: "b", Key: name(key), Count: 1, Period: time.Hour, Burst: hourlyBurst})
-		if d.Err == nil && (!d.Allowed || d.Source != limiter.SourceStore) {
-			return fmt.Errorf("the store did not allow a call: %+v", d)
-		}
-		return d.Err
+func (s *server) takeAllSlots(ctx context.Context) error {
+	if _, err := s.call(ctx, "CLUSTER", "ADDSLOTSRANGE", "0", "16383"); err != nil {
+		return err
+	}
+	return s.await(ctx, startLimit, quietInterval, func() error {
+		_, err := s.call(ctx, "GET", "any")
+		return err
+	})
+}
+
+// A rowStarter starts the processes of a row, and returns the row's turn.
+type rowStarter func(context.Context, *checkout, job, *server) (func(context.Context) (figures, error), error)
+
+func (b *bench) startLibrary(ctx context.Context, tree *checkout, j job, store *server) (func(context.Context) (figures, error), error) {
+	c, err := b.startCallers(tree, j)
+	if err != nil {
+		return nil, err
+	}
+	_, err = c.callFor(ctx, warmUpTurns*b.length)
+	return b.turnOf(c, c.process, store.process), err
+}
+
+// alternations is how often a turn switches between two applications. What a limit adds is a small difference
+// of two large times, and the speed of a shared machine drifts by more within a second.
+const alternations = 10
+
+// besideNoLimit starts the job's application without a limit. The figures of its rows are differences to that.
+func (b *bench) besideNoLimit(ctx context.Context, tree *checkout, j job) (rowStarter, error) {
+	j.Call = noLimit
+	plain, plainCallers, err := b.startApplication(ctx, tree, j)
+	return func(ctx context.Context, tree *checkout, j job, store *server) (func(context.Context) (figures, error), error) {
+		limited, c, err := b.startApplication(ctx, tree, j)
+		return func(ctx context.Context) (figures, error) {
+			var with, without cost
+			before, err := store.info(ctx, "stats", "total_commands_processed")
+			for i := 0; i < alternations && err == nil; i++ {
+				length := 1 + b.length/alternations
+				err = errors.Join(with.addTurn(ctx, c, length, limited, store.process), without.addTurn(ctx, plainCallers, length, plain))
+			}
+			after, afterErr := store.info(ctx, "stats", "total_commands_processed")
+			if err = errors.Join(err, afterErr); err == nil && after-before < float64(with.calls) {
+				err = limited.failed(errors.New("the store did not decide on every request"))
+			}
+			added := with.figures()
+			for column, figure := range without.figures() {
+				added[column] -= figure
+			}
+			return added, err
+		}, err
 	}, err
 }
 
-// viaRedisRate leaves go-redis its defaults, except that each caller can have a connection.
-func (j job) viaRedisRate() (decider, error) {
-	l := redis_rate.NewLimiter(redis.NewClient(&redis.Options{Addr: testenv.Address(j.Port), PoolSize: j.Callers}))
-	name := keyNames(j.Keys)
-	return func(ctx context.Context, _, key int) error {
-		result, err := l.Allow(ctx, name(key), redis_rate.Limit{Rate: 1, Period: time.Hour, Burst: hourlyBurst})
-		if err == nil && result.Allowed == 0 {
-			return errors.New("a call was refused")
-		}
+// startApplication returns a job's application, and callers that request its route.
+func (b *bench) startApplication(ctx context.Context, tree *checkout, j job) (*process, *callers, error) {
+	var port int
+	portErr := b.reservePorts(&port)
+	j.Listen = testenv.Address(port)
+	command, err := b.jobCommand(tree, j)
+	if err := errors.Join(portErr, err); err != nil {
+		return nil, nil, err
+	}
+	application, err := b.launch(j.Interface+" "+j.Call, command)
+	if err != nil {
+		return nil, nil, err
+	}
+	err = application.await(ctx, time.Minute, quietInterval, func() error {
+		_, err := httpGet(ctx, port, "/")
 		return err
-	}, nil
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	c, err := b.startCallers(tree, job{Interface: viaGet, URL: j.Listen})
+	if err == nil {
+		_, err = c.callFor(ctx, warmUpTurns*b.length)
+	}
+	return application, c, err
 }

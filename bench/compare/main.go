@@ -42,9 +42,6 @@ type bench struct {
 
 // run is the tool, from the arguments to the report; it logs what it is doing to progress.
 func run(ctx context.Context, arguments []string, report, progress io.Writer) error {
-	if len(arguments) == 2 && arguments[0] == callersName {
-		return runCallers(ctx, arguments[1], os.Stdin, report)
-	}
 	p, err := parsePlan(arguments)
 	if err != nil {
 		return err
@@ -66,10 +63,16 @@ func run(ctx context.Context, arguments []string, report, progress io.Writer) er
 
 // close leaves neither processes nor files behind.
 func (b *bench) close() {
-	for _, cleanup := range slices.Backward(b.cleanups) {
+	b.closeFrom(0)
+	os.RemoveAll(b.folder)
+}
+
+// closeFrom ends what was started since there were so many cleanups.
+func (b *bench) closeFrom(first int) {
+	for _, cleanup := range slices.Backward(b.cleanups[first:]) {
 		cleanup()
 	}
-	os.RemoveAll(b.folder)
+	b.cleanups = b.cleanups[:first]
 }
 
 // checkTools reports the first tool that is missing, before anything is built or started.

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,12 +12,7 @@ import (
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
-// TestMain lets the test binary stand in for the tool when that starts its callers.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == callersName {
-		main()
-		return
-	}
 	os.Unsetenv("REDIS_CELL_SO")
 	os.Unsetenv("CELLSERVER_RATELIMIT")
 	testenv.Main(m)
@@ -87,7 +83,7 @@ func TestSetupsNameWhatExists(t *testing.T) {
 func TestCommandsOfManual(t *testing.T) {
 	for _, file := range []string{"docs/performance.md", "bench/README.md", "Makefile"} {
 		text, err := os.ReadFile(filepath.Join("../..", file))
-		commands := regexp.MustCompile("go run ./bench/compare([^`#\n]*)").FindAllSubmatch(text, -1)
+		commands := regexp.MustCompile("(?:go run ./bench/compare|bench/clients/run)([^`#\n]*)").FindAllSubmatch(text, -1)
 		if err != nil || len(commands) == 0 {
 			t.Errorf("%s has no commands: %v", file, err)
 		}
@@ -126,15 +122,17 @@ func TestModesMiniature(t *testing.T) {
 		{"flood", len(floodCases) * (2 + 1)},
 		{"startup", 2 + 2 + 2 + 2},
 		{"relay -seconds 0.02 -idle 500 -depths 1 -references ,", 2 + 1 + 2 + 2 + 2 + 1 + 2 + 1 + 2 + 1},
-		{"library -seconds 0.05", 2 + 2 + 2 + 1},
-		{"cellgate -seconds 0.05", 2 + 1},
+		{"library -seconds 0.005 -rows go -stores plain,tls,cluster -keys 1000000", 3 * (2 + 5 + 2 + 4*2)},
+		{"library -seconds 0.01 -rows net/http", 2 + 3 + 2 + 2*2},
+		{"cellgate -seconds 0.05", 2 + 2},
 		{"replay", 2 + 5 + 2 + 3*3},
 	} {
 		t.Run(strings.Fields(test.arguments)[0], func(t *testing.T) {
 			t.Parallel()
 			var report strings.Builder
 			dir := t.TempDir()
-			arguments := append(strings.Fields(test.arguments), "-rounds", "1", "-keys", "2000", "-cellserver", binary, "-dir", dir, "-client-cores", "0")
+			own := strings.Fields(test.arguments)
+			arguments := slices.Concat(own[:1], []string{"-rounds", "1", "-keys", "2000", "-cellserver", binary, "-dir", dir, "-client-cores", "0"}, own[1:])
 			if err := run(t.Context(), arguments, &report, t.Output()); err != nil {
 				t.Fatal(err)
 			}

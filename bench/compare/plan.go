@@ -40,9 +40,9 @@ var modes = []mode{
 	{"startup", (*bench).startup, nil, 3, 2_000_000, 50, 0},
 	{"crash", (*bench).crash, defineBaseline, 3, 2_000_000, 4, 0},
 	{"relay", (*bench).relay, defineRelay, 21, 100_000, 50, 500 * time.Millisecond},
-	{"library", (*bench).library, nil, 5, 1_000_000, 64, time.Second},
-	{"cellgate", (*bench).cellgate, defineCellgate, 7, 10_000, 64, 2500 * time.Millisecond},
-	{"release", (*bench).release, defineRelease, 15, 10_000, 64, 500 * time.Millisecond},
+	{"library", (*bench).library, defineLibrary, 31, 2_000_000, 1, 100 * time.Millisecond},
+	{"cellgate", (*bench).cellgate, defineCellgate, 21, 10_000, 1, 300 * time.Millisecond},
+	{"release", (*bench).release, defineRelease, 15, 100_000, 64, 500 * time.Millisecond},
 	{"replay", (*bench).replay, nil, 3, 1_000_000, 1, 0},
 }
 
@@ -62,6 +62,7 @@ type plan struct {
 
 	// Each of these belongs to one or two modes.
 	references, rows  []string
+	stores            []string
 	depths, rates     []int
 	counts            []int // of shards
 	form, points      string

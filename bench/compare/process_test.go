@@ -143,9 +143,14 @@ func TestCancel(t *testing.T) {
 	if _, err := b.closedLoop(s, 1)(ctx); err == nil || ctx.Err() == nil {
 		t.Errorf("a closed loop ended with %v", err)
 	}
+	tree, err := b.openCheckout(t.Context(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.keys = 1_000_000 // so that no call is refused
 	ctx, cancel = context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
-	if _, err := b.costOfCallers(ctx, redisRate, s.port, s, nil); err == nil || ctx.Err() == nil {
+	if _, err := b.startLibrary(ctx, tree, job{Interface: "go", Call: peerCall, URL: "redis://" + testenv.Address(s.port)}, s); err == nil || ctx.Err() == nil {
 		t.Errorf("callers ended with %v", err)
 	}
 }

@@ -4,98 +4,64 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
-	"os/exec"
 	"path/filepath"
-	"strconv"
-	"strings"
-	"time"
+
+	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 func defineRelease(p *plan, flags *flag.FlagSet) {
-	flags.StringVar(&p.checkout, "checkout", "", "a checkout of the earlier release, with its Node package built")
+	flags.StringVar(&p.checkout, "checkout", "", "a checkout of an earlier release, with its Node package built")
 }
 
-// A checkout is a tree of the project, and the programs that were built from it.
-type checkout struct{ name, dir, compare, gate string }
+// openCheckouts returns this tree, and then the one of -checkout if there is one.
+func (b *bench) openCheckouts(ctx context.Context) ([]*checkout, error) {
+	this, err := b.openCheckout(ctx, "")
+	if err != nil || b.checkout == "" {
+		return []*checkout{this}, err
+	}
+	earlier, err := b.openCheckout(ctx, b.checkout)
+	return []*checkout{this, earlier}, err
+}
 
 // release measures the CPU time that each library and cellgate take themselves, beside those of -checkout.
 func (b *bench) release(ctx context.Context) error {
 	if b.checkout == "" {
 		return errors.New("-checkout is required")
 	}
-	root, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}").Output()
+	trees, err := b.openCheckouts(ctx)
 	if err != nil {
 		return err
-	}
-	trees := []*checkout{{name: "this tree", dir: strings.TrimSpace(string(root))}, {name: baseline, dir: b.checkout}}
-	for _, tree := range trees {
-		if err := tree.build(ctx, b.folder); err != nil {
-			return err
-		}
 	}
 	store, err := b.start(ctx, cellserver, contender{kind: cellserver})
 	if err != nil {
 		return err
 	}
-	scripts := filepath.Join(trees[0].dir, "bench", "clients")
-	python, node := filepath.Join(scripts, "python", "callers.py"), filepath.Join(scripts, "node", "callers.mjs")
-	port, keys, many := strconv.Itoa(store.port), strconv.Itoa(b.keys), strconv.Itoa(b.clients)
-	t := cpuTable("The library or cellgate alone")
-	for _, tree := range trees {
-		pythonPath := "PYTHONPATH=" + filepath.Join(tree.dir, "clients", "python", "src")
-		for _, row := range []struct {
-			name string
-			argv []string
-		}{
-			{"Go", []string{tree.compare, callersName, b.job(ourLibrary, store.port)}},
-			{"Python, async", []string{"env", pythonPath, "python3", "-B", python, port, keys, many}},
-			{"Python, one thread", []string{"env", pythonPath, "python3", "-B", python, port, keys, "1"}},
-			{"Node", []string{"node", node, port, keys, many, tree.dir}},
-		} {
-			t.add(row.name+", "+tree.name, func(ctx context.Context) (figures, error) {
-				return b.ownCost(ctx, row.name, row.argv, nil)
-			}, row.name+", "+baseline)
+	t := &table{title: "The library or cellgate alone", columns: []string{cpuColumn, timeColumn}, compared: 1}
+	for i, tree := range trees {
+		suffix := []string{"", ", " + baseline}[i]
+		for _, name := range libraries {
+			c, err := b.startCallers(tree, job{Interface: name, Call: ruleCall, URL: "redis://" + testenv.Address(store.port)})
+			if err == nil {
+				_, err = c.callFor(ctx, b.length) // so that Node has compiled its code
+			}
+			if err != nil {
+				return err
+			}
+			t.add(name+suffix, b.turnOf(c, c.process), name+", "+baseline)
 		}
-		g, err := b.startGate(ctx, ourGate, tree.gate, cellserver)
+		binary := filepath.Join(filepath.Dir(tree.goProgram), ourGate)
+		if err := tree.build(ctx, binary, "./cmd/cellgate"); err != nil {
+			return err
+		}
+		g, err := b.startGate(ctx, ourGate, binary, cellserver)
 		if err != nil {
 			return err
 		}
-		argv := []string{trees[0].compare, callersName, b.job(grpcClient, g.grpcPort)}
-		t.add(ourGate+", "+tree.name, func(ctx context.Context) (figures, error) {
-			return b.ownCost(ctx, grpcClient, argv, g.process)
-		}, ourGate+", "+baseline)
+		c, err := b.startCallers(trees[0], job{Interface: viaGRPC, URL: testenv.Address(g.grpcPort)})
+		if err != nil {
+			return err
+		}
+		t.add(ourGate+suffix, b.turnOf(c, g.process), ourGate+", "+baseline)
 	}
 	return b.compare(ctx, t, b.rounds)
-}
-
-func (c *checkout) build(ctx context.Context, folder string) error {
-	folder = filepath.Join(folder, c.name) + string(filepath.Separator)
-	build := exec.CommandContext(ctx, "go", "build", "-o", folder, "./bench/compare", "./cmd/cellgate")
-	build.Dir, c.compare, c.gate = c.dir, folder+"compare", folder+"cellgate"
-	if output, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("go build in %s: %w\n%s", c.dir, err, output)
-	}
-	return nil
-}
-
-// ownCost measures a turn of a new process of callers. It counts the CPU time of the service or, if that is
-// nil, of the callers.
-func (b *bench) ownCost(ctx context.Context, name string, argv []string, service *process) (figures, error) {
-	c, err := b.launchCallers(name, argv...)
-	if err != nil {
-		return nil, err
-	}
-	defer c.kill()
-	if service == nil {
-		service = c.process
-	}
-	if _, err := c.callFor(ctx, b.length); err != nil { // so that Node has compiled its code
-		return nil, err
-	}
-	before, beforeErr := cpuTime(service)
-	began := time.Now()
-	calls, err := c.callFor(ctx, b.length)
-	after, afterErr := cpuTime(service)
-	return cpuFigures(calls, after-before, time.Since(began)), errors.Join(beforeErr, err, afterErr)
 }

@@ -1,23 +1,42 @@
-// A process of callers for bench/compare: callers.mjs PORT KEYS CALLERS CHECKOUT
-//
-// For each length of time on its input, in nanoseconds, it calls for that long and prints the number of calls.
-import { createRequire } from 'node:module'
-import { join } from 'node:path'
+// A process of callers for bench/compare.
 import { createInterface } from 'node:readline'
+import { job, newLimiter, newRedis, theirs } from './job.mjs'
 
-const [port, keys, callers] = process.argv.slice(2, 5).map(Number)
-const { Limiter } = createRequire(join(process.argv[5], 'clients/node/package.json'))('cellserver')
-const limiter = new Limiter(`redis://127.0.0.1:${port}`, { timeoutMs: 10_000 })
-const limit = { name: 'api', rule: '1000000/day' }
+function requireAllowed(decision) {
+  if (decision.error || !decision.allowed) throw decision.error ?? new Error('the store did not allow a call')
+}
+
+function checks(limit) {
+  const limiter = newLimiter()
+  return async key => requireAllowed(await limiter.check(key, limit))
+}
+
+const decide = {
+  rule: () => checks({ name: 'api', rule: '1000/1m' }),
+  closed: () => checks({ name: 'api', rule: '1000/1m', fail: 'closed' }),
+  policy: () => checks('api'),
+  reserve() {
+    const limiter = newLimiter(), limit = { policy: 'api', cost: 2 }
+    return async key => {
+      const reservation = await limiter.reserve(key, limit)
+      requireAllowed(reservation.decision)
+      await reservation.settle(1)
+    }
+  },
+  peer() {
+    const limiter = new (theirs('rate-limiter-flexible').RateLimiterRedis)({ storeClient: newRedis(), points: 1000, duration: 60 })
+    return async key => { await limiter.consume(key) }
+  },
+}[job.Call]()
 
 for await (const line of createInterface({ input: process.stdin })) {
   const end = performance.now() + Number(line) / 1e6
   let calls = 0
-  await Promise.all(Array.from({ length: callers }, async () => {
-    while (performance.now() < end) {
-      const decision = await limiter.check(`user${calls++ % keys}`, limit)
-      if (decision.error || !decision.allowed) throw decision.error ?? new Error('refused')
-    }
+  await Promise.all(Array.from({ length: job.Callers }, async () => {
+    do {
+      await decide(`user${Math.floor(Math.random() * job.Keys)}`)
+      calls++
+    } while (performance.now() < end)
   }))
-  console.log(calls)
+  console.log(String(calls))
 }

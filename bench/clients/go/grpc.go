@@ -12,14 +12,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
-
-	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
 const (
-	// grpcClient is the client of mode cellgate.
-	grpcClient = "grpc"
-
 	gateConnections = 2 // as from an Envoy with two workers
 
 	// clientWindowBytes is a fixed flow control window, so that the client sends no pings to size it.
@@ -31,7 +26,7 @@ func (j job) viaGRPC() (_ decider, err error) {
 	debug.SetGCPercent(800) // the client's collections would leave the service idle
 	conns := make([]*grpc.ClientConn, gateConnections)
 	for i := range conns {
-		conns[i], err = grpc.NewClient("passthrough:///"+testenv.Address(j.Port), grpc.WithNoProxy(),
+		conns[i], err = grpc.NewClient("passthrough:///"+j.URL, grpc.WithNoProxy(),
 			grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDisableRetry(),
 			grpc.WithStaticStreamWindowSize(clientWindowBytes), grpc.WithStaticConnWindowSize(clientWindowBytes),
 			grpc.WithDefaultCallOptions(grpc.ForceCodec(rawCodec{})))
