@@ -2,6 +2,7 @@ package httplimit
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -55,32 +56,44 @@ func (p Responder) SetHeaders(h http.Header, d limiter.Decision) {
 			h.Set("Retry-After", strconv.FormatInt(wait, 10))
 		}
 	}
-	extendList(h, policyField, middleware.Policy(d))
-	extendList(h, quotaField, middleware.Quota(d))
+	fields := fieldSetter{h, make([]string, 0, 5)}
+	fields.extendList(policyField, middleware.Policy(d))
+	fields.extendList(quotaField, middleware.Quota(d))
 
 	if d.Blocked || d.Decisive < 0 || d.Decisive >= len(d.Limits) {
 		return
 	}
 	if s := &d.Limits[d.Decisive]; s.Source.Counted() && (s.Exceeded || isTighter(s, h)) {
-		h.Set(limitField, strconv.FormatInt(s.Burst, 10))
-		h.Set(remainingField, strconv.FormatInt(s.Remaining, 10))
+		fields.set(limitField, strconv.FormatInt(s.Burst, 10))
+		fields.set(remainingField, strconv.FormatInt(s.Remaining, 10))
 		if s.Algorithm == limiter.Concurrency || s.MayBeZero && s.Count == 0 {
 			h.Del(resetField)
 		} else {
-			h.Set(resetField, strconv.FormatInt(p.reset(s), 10))
+			fields.set(resetField, strconv.FormatInt(p.reset(s), 10))
 		}
 	}
 }
 
+// A fieldSetter sets fields with canonical names, whose values share one allocation.
+type fieldSetter struct {
+	header http.Header
+	values []string
+}
+
+func (f *fieldSetter) set(field, value string) {
+	f.values = append(f.values, value)
+	f.header[field] = slices.Clip(f.values[len(f.values)-1:])
+}
+
 // extendList keeps a list on one line, because many clients and proxies read only the first.
-func extendList(h http.Header, field, items string) {
+func (f *fieldSetter) extendList(field, items string) {
 	if items == "" {
 		return
 	}
-	if earlier := h[field]; len(earlier) > 0 {
+	if earlier := f.header[field]; len(earlier) > 0 {
 		items = strings.Join(earlier, ", ") + ", " + items
 	}
-	h.Set(field, items)
+	f.set(field, items)
 }
 
 // isTighter reports whether s has a smaller share of its tokens left than the limit shown in h, if

@@ -1,9 +1,11 @@
 package httplimit_test
 
 import (
+	"maps"
 	"math"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -62,6 +64,22 @@ func TestResetInUnixTime(t *testing.T) {
 				"X-RateLimit-Reset", strconv.FormatInt(midnight+seconds, 10))
 		}
 	})
+}
+
+// A handler may add a line to any of the fields.
+func TestFieldsAreIndependent(t *testing.T) {
+	h := http.Header{}
+	httplimit.Responder{}.SetHeaders(h, limiter.Decision{Allowed: true, Limits: []limiter.Status{
+		{Limit: limiter.Limit{Name: "a", Count: 5, Burst: 5, Period: time.Second}, Source: limiter.SourceStore, Remaining: 4},
+	}})
+	want := h.Clone()
+	for field := range want {
+		h.Add(field, "more")
+		want.Add(field, "more")
+	}
+	if len(h) != 5 || !maps.EqualFunc(h, want, slices.Equal) {
+		t.Errorf("got %v, want %v", h, want)
+	}
 }
 
 func TestDecisionWithoutLimits(t *testing.T) {

@@ -24,10 +24,13 @@ const (
 // maxInteger is the largest integer of a structured field.
 const maxInteger = 999_999_999_999_999
 
+// usualFieldBytes is the room on the stack for a field.
+const usualFieldBytes = 256
+
 // Policy returns the value of RateLimit-Policy, which has an item for each valid limit that is not
 // Unlimited.
 func Policy(d limiter.Decision) string {
-	var b []byte
+	b := make([]byte, 0, usualFieldBytes)
 	for i := range d.Limits {
 		s := &d.Limits[i]
 		if d.Blocked || s.Unlimited || hasTighterNamesake(d, i) || !s.Source.Counted() && limiter.Validate(s.Limit) != nil {
@@ -105,7 +108,7 @@ var longestPeriods = [...]time.Duration{
 // Quota returns the value of RateLimit, which has an item for each limit with figures. A limit that
 // has all its tokens will get no more, so it has no t.
 func Quota(d limiter.Decision) string {
-	var b []byte
+	b := make([]byte, 0, usualFieldBytes)
 	for i := range d.Limits {
 		s := &d.Limits[i]
 		if d.Blocked || !s.Source.Counted() || hasTighterNamesake(d, i) {
@@ -138,24 +141,30 @@ func ExhaustedFor(quota string) int64 {
 // PolicyName returns a limit's name as clients see it. A structured field string holds printable
 // ASCII only, so other bytes are percent-encoded, and so is "%" to keep names distinct.
 func PolicyName(name string) string {
+	return string(appendName(nil, name, ""))
+}
+
+// appendName appends a PolicyName, and puts escape before each quote and backslash.
+func appendName(b []byte, name, escape string) []byte {
 	const hex = "0123456789ABCDEF"
-	b := make([]byte, 0, 64)
 	for i := range len(name) {
-		if c := name[i]; c < ' ' || c > '~' || c == '%' {
+		switch c := name[i]; {
+		case c < ' ' || c > '~' || c == '%':
 			b = append(b, '%', hex[c>>4], hex[c&15])
-		} else {
+		case c == '"' || c == '\\':
+			b = append(append(b, escape...), c)
+		default:
 			b = append(b, c)
 		}
 	}
-	return string(b)
+	return b
 }
 
 func appendItem(b []byte, name string) []byte {
 	if len(b) > 0 {
 		b = append(b, ", "...)
 	}
-	// In printable ASCII, Go escapes the same two bytes as RFC 9651 does, in the same way.
-	return strconv.AppendQuote(b, PolicyName(name))
+	return append(appendName(append(b, '"'), name, `\`), '"')
 }
 
 func appendParameter(b []byte, key string, n int64) []byte {
