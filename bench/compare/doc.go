@@ -16,7 +16,7 @@
 //	go run ./bench/compare startup       # the time to start from an RDB file and from an AOF
 //	go run ./bench/compare crash         # the same after kill -9 at the worst moment
 //	go run ./bench/compare relay         # standalone-port, and its relay beside HAProxy
-//	go run ./bench/compare library       # package limiter beside redis_rate
+//	go run ./bench/compare library       # the time of a decision through each library and middleware, beside its peer
 //	go run ./bench/compare cellgate      # cellgate beside envoyproxy/ratelimit
 //	go run ./bench/compare release       # the libraries and cellgate beside those of an earlier release
 //	go run ./bench/compare replay        # cellserver replay beside awk, sort and uniq
@@ -177,17 +177,39 @@
 // Memory is the growth of resident memory for connections that have made one call. In a handover, a client
 // on each node calls in a closed loop and reconnects at once, and the figure is the longest wait of either.
 //
-// # Modes library and cellgate
+// # Mode library
 //
-// Each turn has a new process, whose 64 goroutines call as fast as they are answered, on keys that exist.
-// Mode library counts the CPU time of that process and of the store. Mode cellgate counts that of the
-// service and of its store, which share a core. Its peer is the binary that CELLSERVER_RATELIMIT names, with
-// statistics off; without that variable the peer is left out. A turn in which cellgate makes 1% or more of
-// the decisions without its store is too cheap, so measure again on a quieter machine.
+// This mode runs the programs in bench/clients. For Python and Node, start it with bench/clients/run, which
+// installs their peers. Ours call cellserver and the peers call Redis, both with their default settings. All
+// processes share two cores. The libraries have their defaults too, except for a timeout of one second, so
+// that a pause of the machine does not end the run.
+//
+// Each row has a process, which makes one call at a time, or as many as -clients says. A call's caller is one
+// of 2 million, so nearly every call creates its keys. The figures are the elapsed time of a call, and the CPU
+// time of the process and its store. Each library has these rows:
+//
+//	rule      1000/1m, which is also the peer's limit
+//	closed    the same rule, set to fail closed
+//	policy    the policy api of deploy/policies.conf
+//	reserve   a reservation of 2 on that policy, and its settlement at 1
+//
+// With -frameworks, each row is an application with one route, which counts by address and gets its requests
+// over HTTP. Its figures are what the limit adds: a turn alternates ten times between the application and the
+// same one without a limit. The one caller has limits of the same shape that it does not reach.
+//
+// -stores adds tables with TLS, and with a cluster of one master. -checkout adds rows with the libraries of
+// an earlier release, whose Node package must be built.
+//
+// # Mode cellgate
+//
+// This mode times gRPC calls with one descriptor, and HTTP requests, on keys that exist. Over HTTP, cellgate
+// answers /check and its peer /json. The CPU time is that of the service and of its store. The peer is the
+// binary that CELLSERVER_RATELIMIT names, with statistics off; without that variable the peer is left out. A
+// turn in which cellgate makes 1% or more of the decisions without its store is too cheap, so measure again
+// on a quieter machine.
 //
 // # Mode release
 //
-// This mode counts the CPU time of each library and of cellgate without the store's, in this tree and in the one
-// that -checkout names. Both use this tree's server. The Node package of both trees must be built, and python3
-// must have the package redis.
+// This mode counts the CPU time of each library and of cellgate without the store's, with 64 calls under way,
+// in this tree and in the one that -checkout names. Both use this tree's server. Blocking Python has 64 threads.
 package main

@@ -5,6 +5,7 @@ Each limiter has its defaults, and so counts by address. Ours sends its headers,
 
 import gc
 import json
+import os
 import sys
 from typing import Any
 
@@ -85,8 +86,6 @@ def serve_django() -> None:
 
 def serve_wsgi(app: Any) -> None:
     """Run gunicorn's default worker in this process, which is the one whose CPU time counts."""
-    import os
-
     from gunicorn.config import Config
     from gunicorn.glogging import Logger
     from gunicorn.sock import create_sockets
