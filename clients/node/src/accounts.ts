@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto'
 import { DAY_MS } from './calendar.js'
 import { keepCharge, keepUncounted, sendCharge } from './charges.js'
-import type { Command } from './connection.js'
+import type { Command } from './resp.js'
 import { decide, type Decision, type Status } from './decision.js'
 import { lacksCommand, needsReserve, needsReserveError, type StoreError, Unanswered } from './error.js'
 import type { Kind, OnFailure, Waiting } from './kind.js'
@@ -49,7 +49,9 @@ export class Accounts {
 
   /** Returns the end of a CL.MCHECK or CL.RESERVE. */
   triples(items: Item[]): (string | Buffer)[] {
-    return items.flatMap(item => [...this.kindOf(item).words(item), `${item.cost}`])
+    const words: (string | Buffer)[] = []
+    for (const item of items) words.push(...this.kindOf(item).words(item), `${item.cost}`)
+    return words
   }
 
   /** Reads the reply to a command of triples. */

@@ -1,6 +1,7 @@
 // Clients' addresses and their keys, as the Go package internal/rule/caller has them.
 import { isIPv4, isIPv6, type Socket } from 'node:net'
 import { check } from './check.js'
+import { memoize } from './memo.js'
 
 export interface AddressOptions {
   /**
@@ -52,18 +53,23 @@ export function clientKeys({ trustedProxies = [], trustUnixSocket = false, ipv6B
   check(Number.isInteger(ipv6Bits) && ipv6Bits >= 1 && ipv6Bits <= 128, 'ipv6Bits is from 1 to 128')
   const proxies = trustedProxies.map(parseProxies)
   const trusts = (address: bigint | undefined) => address !== undefined && proxies.some(p => contains(p, address))
+  // Most requests come from an address that has sent others.
+  const readHop = memoize(entry => {
+    const address = parseHop(entry)
+    return { isAddress: address !== undefined, isTrusted: trusts(address), key: keyOf(address, ipv6Bits) }
+  })
   return (peer: string | undefined, forwardedFor: string | undefined, onIgnored?: () => void): string => {
-    let client = parseHop(peer ?? '')
-    if (client === undefined ? trustUnixSocket : trusts(client)) {
+    let client = readHop(peer ?? '')
+    if (client.isAddress ? client.isTrusted : trustUnixSocket) {
       for (const entry of (forwardedFor ?? '').split(',').reverse()) {
-        const hop = parseHop(entry)
-        client = hop ?? client
-        if (!trusts(hop)) break
+        const hop = readHop(entry)
+        if (hop.isAddress) client = hop
+        if (!hop.isTrusted) break
       }
     } else if (forwardedFor) {
       onIgnored?.()
     }
-    return keyOf(client, ipv6Bits)
+    return client.key
   }
 }
 

@@ -2,7 +2,8 @@ import { Breaker } from './breaker.js'
 import { deadline } from './deadline.js'
 import { Interrupted, isReply, NotRun, replyError, StoreError, storeError, Unanswered, Unreachable } from './error.js'
 import { LOGIN_ERROR, rejectsLogin } from './login.js'
-import { closedByPeer, type Link, type Login, openLink } from './socket.js'
+import type { Command } from './resp.js'
+import { type Link, type LinkSettings, openLink } from './socket.js'
 import { performance, setImmediate, setTimeout } from './timers.js'
 
 /** A connection that has answered nothing for so long is replaced: its peer may be gone. */
@@ -11,11 +12,9 @@ const MAX_SILENCE_MS = 3000
 const LATE_REPLY_MS = 30_000
 /** How many links a server may close during their handshakes before that is an outage. */
 const HANDSHAKES = 3
-
-export interface Command {
-  command: string
-  args: (string | Buffer)[]
-}
+/** Its reactions are microtasks. Fake timers replace queueMicrotask. */
+const RESOLVED = Promise.resolve()
+const ASKING: Command = { command: 'asking', args: [] }
 
 export interface Request extends Command {
   /** Chooses the node of a cluster. By default it is the first argument. */
@@ -42,12 +41,14 @@ interface Call {
   reject(error: StoreError): void
   cancelDeadline: (() => void) | undefined
   /** Set once the command is written. */
-  reply: Promise<unknown> | undefined
   link: Link | undefined
+  sentAt: number
+  /** Gets the outcome of a written command whose call has ended without it. */
+  late: PromiseWithResolvers<unknown> | undefined
   settled: boolean
 }
 
-export interface Settings extends Login {
+export interface Settings extends LinkSettings {
   /** The shortest timeout of any request. */
   timeoutMs: number
   connectTimeoutMs: number
@@ -56,6 +57,8 @@ export interface Settings extends Login {
    * the error that it returns, and otherwise get a new connection.
    */
   onLost(): StoreError | undefined
+  /** Is called after each write, for work that is free while the server answers. */
+  onWritten(): void
   /** Is told of each rejection of the login, and without an error when the login first works. */
   onLogin(rejection?: StoreError): void
 }
@@ -101,7 +104,7 @@ export class Connection {
     }
     return new Promise((resolve, reject) => {
       if (!request.background) this.#waitedFor++
-      this.#queue.push({ request, resolve, reject, cancelDeadline: undefined, reply: undefined, link: undefined, settled: false })
+      this.#queue.push({ request, resolve, reject, cancelDeadline: undefined, link: undefined, sentAt: 0, late: undefined, settled: false })
       this.#flushSoon()
     })
   }
@@ -142,20 +145,27 @@ export class Connection {
     return probes !== 'never' && this.#breaker.admits(now, isLong && !background)
   }
 
-  /** The calls of one turn of the loop share one write. */
+  /**
+   * On an idle link, the write follows as soon as the running code has made its calls. While a reply
+   * is awaited, the calls of a whole turn of the event loop share one write.
+   */
   #flushSoon(): void {
     if (this.#flushDue) return
     this.#flushDue = true
-    const flush = () => {
-      this.#flushDue = false
-      this.#flush()
+    if (this.#ready && this.#link?.isIdle) void RESOLVED.then(() => { this.#flushWhenSafe(0) })
+    else setImmediate(() => { this.#flushWhenSafe(1) })
+  }
+
+  /** turns is how many ends of a turn the queue has waited for. */
+  #flushWhenSafe(turns: number): void {
+    // The process may have been frozen since it last read the socket. A whole turn shows whether
+    // the peer has closed that, which would lose a command that cannot be repeated.
+    if (turns < 2 && this.#queue.some(call => call.request.atMostOnce)) {
+      setImmediate(() => { this.#flushWhenSafe(turns + 1) })
+      return
     }
-    setImmediate(() => {
-      // The process may have been frozen since it last read the socket. One more turn shows whether
-      // the peer has closed that, which would lose a command that cannot be repeated.
-      if (this.#queue.some(call => call.request.atMostOnce)) setImmediate(flush)
-      else flush()
-    })
+    this.#flushDue = false
+    this.#flush()
   }
 
   #flush(): void {
@@ -167,46 +177,49 @@ export class Connection {
       return
     }
     const link = this.#link
-    const { socket, redis } = link
-    const sentAt = performance.now()
-    const calls = this.#queue.splice(0)
-    socket.cork()
+    const calls = this.#queue
+    this.#queue = []
     for (const call of calls) {
-      const { command, args, asking } = call.request
       if (call.settled) continue
-      if (asking) redis.call('asking').catch(() => undefined) // the next reply tells
-      this.#await(call, link, redis.call(command, args), sentAt)
+      if (call.request.asking) link.add(ASKING, ignore) // the next reply tells
+      call.link = link
+      link.add(call.request, (error, reply) => {
+        if (error && !isReply(error)) this.#onNoReply(call, link, error)
+        else this.#onReply(call, error, reply)
+      })
     }
-    socket.uncork()
+    link.flush()
+    // The server is at work by now, so the rest adds nothing to a call's time.
+    const sentAt = performance.now()
+    for (const call of calls) call.sentAt = sentAt
     this.#watch(calls, 0)
+    this.#settings.onWritten()
   }
 
-  #await(call: Call, link: Link, reply: Promise<unknown>, sentAt: number): void {
-    const { timeoutMs } = call.request
-    call.reply = reply
-    call.link = link
-    const answered = () => {
-      this.#lastReplyAt = performance.now()
-      this.#silentSince = undefined
-      const usual = this.#settings.timeoutMs
-      if ((!call.settled && timeoutMs <= usual) || this.#lastReplyAt - sentAt <= usual) this.#breaker.close()
+  #onReply(call: Call, error: Error | undefined, reply: unknown): void {
+    this.#lastReplyAt = performance.now()
+    this.#silentSince = undefined
+    const usualMs = this.#settings.timeoutMs
+    const isInTime = (!call.settled && call.request.timeoutMs <= usualMs) || this.#lastReplyAt - call.sentAt <= usualMs
+    if (isInTime) this.#breaker.close()
+    const cause = error && replyError(this.#address, error)
+    if (!this.#loginHasWorked) this.#noteLogin(cause)
+    if (this.#settle(call)) {
+      if (cause) call.reject(cause)
+      else call.resolve(reply)
+    } else if (error) {
+      call.late?.reject(error)
+    } else {
+      call.late?.resolve(reply)
     }
-    reply.then(value => {
-      answered()
-      if (!this.#loginHasWorked) this.#noteLogin()
-      if (this.#settle(call)) call.resolve(value)
-    }, (error: unknown) => {
-      if (!isReply(error)) {
-        const cause = storeError(this.#address, error)
-        if (!closedByPeer(link)) this.#fail(call, cause)
-        else if (this.#settle(call)) call.reject(link.closing ? this.#notRun() : new Interrupted(cause, this.#address, reply))
-        return
-      }
-      answered()
-      const cause = replyError(this.#address, error)
-      if (!this.#loginHasWorked) this.#noteLogin(cause)
-      if (this.#settle(call)) call.reject(cause)
-    })
+  }
+
+  /** The link has ended before the reply. */
+  #onNoReply(call: Call, link: Link, error: Error): void {
+    const cause = storeError(this.#address, error)
+    if (!link.closedByPeer) this.#fail(call, cause)
+    else if (this.#settle(call)) call.reject(link.closing ? this.#notRun() : new Interrupted(cause, this.#address, lateReply(call)))
+    call.late?.reject(link.closing ? this.#notRun() : error)
   }
 
   /** Only the reply to a command proves a login: a server without HELLO asks for no password before. */
@@ -276,11 +289,7 @@ export class Connection {
   /** Ends a call that has no reply. */
   #fail(call: Call, error: StoreError): void {
     if (!this.#settle(call)) return
-    const late = call.reply?.catch((cause: unknown) => {
-      throw call.link?.closing && !isReply(cause) ? this.#notRun() : cause
-    })
-    late?.catch(() => undefined) // not every caller asks for it
-    call.reject(late ? new Unanswered(error, this.#address, late) : error)
+    call.reject(call.link ? new Unanswered(error, this.#address, lateReply(call)) : error)
   }
 
   #failQueue(error: StoreError): void {
@@ -302,7 +311,7 @@ export class Connection {
     let link: Link | undefined
     const fail = (error: StoreError) => {
       cancelDeadline()
-      link?.socket.destroy() // and ioredis rejects the commands that were written
+      link?.socket.destroy() // which fails the commands that were written
       if (link) this.#links.delete(link)
       if (this.#link !== link) return
       if (this.#ready) {
@@ -312,7 +321,7 @@ export class Connection {
       this.#detach()
       // A node that stops turns a link away at once, and the same address may lead to another next time.
       const hasWorked = this.#linkTimeoutMs > 0 && this.#lastReplyAt > -Infinity
-      if (hasWorked && link && closedByPeer(link) && attempt < HANDSHAKES && this.#queue.length > 0) {
+      if (hasWorked && link?.closedByPeer && attempt < HANDSHAKES && this.#queue.length > 0) {
         this.#connect(attempt + 1)
         return
       }
@@ -362,3 +371,11 @@ export class Connection {
     return new StoreError('TIMEOUT', `${this.#address}: no reply within ${ms} ms`)
   }
 }
+
+function lateReply(call: Call): Promise<unknown> {
+  call.late = Promise.withResolvers()
+  call.late.promise.catch(ignore) // not every caller asks for it
+  return call.late.promise
+}
+
+function ignore(): void {}

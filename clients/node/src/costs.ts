@@ -24,6 +24,7 @@ export function assignCost(items: Item[], cost: Cost): Map<Item, number> {
   checkCost(cost)
   // What the store has said of a policy plays no part, or the same code would throw only in an outage.
   const all = items.filter(item => item.rule?.algorithm !== 'concurrent')
+  if (all.length === 1) return new Map<Item, number>().set(all[0] as Item, cost)
   const chosen = [all.filter(item => item.cost !== 1), all.filter(item => item.hasCost)].find(some => some.length > 0) ?? all
   const names = namesOf(chosen.toSorted((a, b) => b.cost - a.cost))
   if (names.length > 1) {

@@ -12,7 +12,14 @@ export class StoreError extends Error {
   }
 }
 
-/** Keeps only the code and text of an error, since those of ioredis also carry the command. */
+/** An error reply as the server has sent it. */
+export class ReplyError extends Error {
+  override readonly name = 'ReplyError'
+  /** In a handshake, the command that it answers. */
+  command: string | undefined
+}
+
+/** Returns the code and text of a ReplyError, or of a socket's error. */
 export function storeError(address: string, cause: unknown): StoreError {
   const { name, code, message } = cause as NodeJS.ErrnoException
   const text = message.replace(/, with args beginning.*/s, '') // they include the identity

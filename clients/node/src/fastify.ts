@@ -1,6 +1,7 @@
 import type { FastifyReply, FastifyRequest, RouteGenericInterface } from 'fastify'
 import type { Decision } from './decision.js'
 import type { Limiter } from './limiter.js'
+import { memoize } from './memo.js'
 import {
   asError, cancelReservations, decider, PEER_GONE, type RateLimitOptions, type RequestLimits, type ReserveMiddlewareOptions,
 } from './middleware.js'
@@ -58,9 +59,7 @@ function hook<Route extends RouteGenericInterface>(
       reply.code(PEER_GONE).send()
       return false
     }
-    for (const [name, value] of Object.entries(responseHeaders(decision, name => reply.getHeader(name)))) {
-      reply.header(name, value).raw.setHeader(name, value) // a handler may write to the raw response
-    }
+    setHeaders(reply, decision)
     if (decision.allowed) return true
     const { status, headers, body, stale } = refusal(decision, request.headers.accept)
     for (const name of stale) reply.removeHeader(name).raw.removeHeader(name)
@@ -80,5 +79,18 @@ function hook<Route extends RouteGenericInterface>(
       if (admitted) done()
       else cancelReservations(request)
     }).catch((error: unknown) => { done(asError(error)) })
+  }
+}
+
+/** Fastify spells fields so. */
+const lowerCase = memoize(name => name.toLowerCase())
+
+/** The fields go on the raw response, to which a handler may write. Those of the reply would replace them. */
+function setHeaders(reply: FastifyReply, decision: Decision): void {
+  const headers = responseHeaders(decision, name => reply.getHeader(lowerCase(name)))
+  for (const spelled of Object.keys(headers)) {
+    const name = lowerCase(spelled), value = headers[spelled] as string
+    if (reply.hasHeader(name)) reply.header(name, value)
+    reply.raw.setHeader(name, value)
   }
 }

@@ -19,8 +19,8 @@ export interface HonoReserveOptions<E extends Env = Env> extends HonoOptions<E>,
 
 type Fields = Record<string, string>
 
-/** The fields of all decisions on a request so far. */
-const fieldsOf = new WeakMap<object, Fields>()
+/** Names the property of a context that has the fields of all its decisions so far. */
+const FIELDS = Symbol('cellserver.fields')
 
 /**
  * Returns middleware that sets the quota headers, and answers 429 or 503 to a refused request.
@@ -77,18 +77,20 @@ function middleware<E extends Env>(
     if (!decision) return c.body(null, PEER_GONE)
 
     // Reading c.res would create it, and its headers would then replace those of the handler.
-    const prepared = c.newResponse(null).headers
-    const fields = fieldsOf.get(c) ?? {}
-    fieldsOf.set(c, fields)
-    for (const [name, value] of Object.entries(responseHeaders(decision, name => prepared.get(name) ?? fields[name]))) {
-      fields[name] = value
-      if (prepared.has(name)) c.header(name, value)
+    // Each look-up in Headers validates its name, so they are read once.
+    const prepared = new Map(c.newResponse(null).headers)
+    const preparedAs = (name: string) => (prepared.size > 0 ? prepared.get(name.toLowerCase()) : undefined)
+    const fields = ((c as { [FIELDS]?: Fields })[FIELDS] ??= {})
+    const added = responseHeaders(decision, name => preparedAs(name) ?? fields[name])
+    for (const name of Object.keys(added)) {
+      fields[name] = added[name] as string
+      if (preparedAs(name) !== undefined) c.header(name, added[name])
     }
     const outgoing = exchange.outgoing?.headersSent === false ? exchange.outgoing : undefined
 
     if (decision.allowed && outgoing) {
       // This leaves the Response alone. A copy of it would get another Content-Type or lose its length.
-      for (const [name, value] of Object.entries(fields)) outgoing.setHeader(name, value)
+      for (const name of Object.keys(fields)) outgoing.setHeader(name, fields[name] as string)
       return next()
     }
     if (decision.allowed) {

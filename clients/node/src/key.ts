@@ -3,6 +3,7 @@
 import { isUtf8 } from 'node:buffer'
 import { createHash } from 'node:crypto'
 import { check } from './check.js'
+import { memoize } from './memo.js'
 import type { Rule } from './rule.js'
 
 /** Identifies a caller. A number is its decimal text, and bytes in UTF-8 are their text. */
@@ -29,17 +30,30 @@ export function readKey(key: unknown): string {
 }
 
 export function storedKey(prefix: string, id: string, name: string, rule: Rule): string {
-  return `${keyOf(prefix, id, name)}:${rule.keySuffix}`
+  return keyStart(prefix, id) + keyEnd(name, rule)
 }
 
 /** Returns a short key that no other identity and name have. */
 export function keyOf(prefix: string, id: string, name: string): string {
-  return `${prefix}{${encodeIdentity(id)}}:${encode(name, SPECIAL_IN_NAME)}`
+  return keyStart(prefix, id) + encodeName(name)
 }
+
+/** The part of a stored key that all limits of a caller share. */
+export function keyStart(prefix: string, id: string): string {
+  return `${prefix}{${encodeIdentity(id)}}:`
+}
+
+/** The part of a stored key that all callers of a limit share. */
+export function keyEnd(name: string, rule: Rule): string {
+  return `${encodeName(name)}:${rule.keySuffix}`
+}
+
+const encodeName = memoize(name => encode(name, SPECIAL_IN_NAME))
 
 export function policyIdentity(id: string): string | Buffer {
   const identity = bytesOf(id) ?? id
-  return Buffer.byteLength(identity) > MAX_IDENTITY_BYTES ? hashed(identity) : identity
+  const mayBeLong = identity.length > MAX_IDENTITY_BYTES / 3 // UTF-8 has at most three bytes for each unit of a string
+  return mayBeLong && Buffer.byteLength(identity) > MAX_IDENTITY_BYTES ? hashed(identity) : identity
 }
 
 export function percentEncode(text: string, special: RegExp, encoding: BufferEncoding = 'utf8'): string {
@@ -49,7 +63,7 @@ export function percentEncode(text: string, special: RegExp, encoding: BufferEnc
 
 /** Only what readKey makes counts as bytes, so that no other text can stand for an identity. */
 function bytesOf(id: string): Buffer | undefined {
-  if (!id.startsWith(BYTES_MARK)) return undefined
+  if (id[0] !== BYTES_MARK) return undefined
   const bytes = Buffer.from(id.slice(1), 'hex')
   return readKey(bytes) === id ? bytes : undefined
 }

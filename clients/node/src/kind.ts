@@ -1,5 +1,5 @@
 import type { Charge } from './charges.js'
-import type { Command } from './connection.js'
+import type { Command } from './resp.js'
 import type { Decision } from './decision.js'
 import type { StoreError } from './error.js'
 import type { Item } from './limits.js'

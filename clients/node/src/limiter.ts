@@ -142,12 +142,13 @@ export class Limiter {
     check(onDecision === undefined || typeof onDecision === 'function', 'onDecision is a function')
     check(onChargeDropped === undefined || typeof onChargeDropped === 'function', 'onChargeDropped is a function')
     const log = new Log(logger)
-    const store = url === undefined ? undefined : new Store(parseUrl(url), tls, timeoutMs, log)
+    const local = new LocalCounts(maxLocalKeys, url === undefined ? 1 : localShare)
+    const store = url === undefined ? undefined : new Store(parseUrl(url), tls, timeoutMs, log, local.fileAnswers.bind(local))
     const outbox = new Outbox(Math.max(timeoutMs, CONNECT_TIMEOUT_MS), (name, tokens, cause) => {
       log.dropped(name, tokens, cause)
       if (onChargeDropped) log.guard('onChargeDropped', () => onChargeDropped(name, tokens, cause))
     })
-    const parts = { store, outbox, log, local: new LocalCounts(maxLocalKeys, store ? localShare : 1) }
+    const parts = { store, outbox, log, local }
     this.log = log
     this.#store = store
     this.#outbox = outbox

@@ -3,6 +3,7 @@ import { check, checkCost, checkFields } from './check.js'
 import type { Decision, Status } from './decision.js'
 import { type Key, readKey } from './key.js'
 import type { Log } from './log.js'
+import { memoize } from './memo.js'
 import { invalidRule, parseRule, type Rule } from './rule.js'
 
 /** How a limit decides when the store does not: by a count in this process, allow, or refuse. */
@@ -83,6 +84,7 @@ const MAX_LIMITS = 64
 /** Longer than any policy with its plan, so a plan from a request stays unknown when it is cut. */
 const MAX_ARGUMENT_LENGTH = 256
 const WANT_ZONE = 'want a zone such as Europe/Berlin'
+const WANT_POLICY = 'a policy has a name such as "api" or "api:pro"; a rule goes in { name, rule }'
 const LIMIT_FIELDS = ['name', 'rule', 'cost', 'fail', 'key']
 const POLICY_FIELDS = ['policy', 'cost', 'fallback', 'fail', 'key']
 
@@ -119,13 +121,17 @@ function readLimit({ name, rule: text, fail = 'local' }: Partial<Limit>, id: str
   return { name, id, rule, cost, fail, argument: undefined, hasCost: false }
 }
 
-function readPolicy({ policy, fallback, fail }: Partial<Policy>, id: string, cost: number, log?: Log): PolicyItem {
-  const [typed] = typeof policy === 'string' ? /^[\w.-]{1,64}(?=:|$)/.exec(policy) ?? [] : []
-  check(policy && typed, 'a policy has a name such as "api" or "api:pro"; a rule goes in { name, rule }')
+const readPolicyName = memoize(policy => {
+  const [typed] = /^[\w.-]{1,64}(?=:|$)/.exec(policy) ?? []
+  check(typed, WANT_POLICY)
   const name = typed.toLowerCase()
   // The server would take a plan with a slash for a rule. No plan has one, so it stays unknown.
-  const plan = policy.slice(name.length, MAX_ARGUMENT_LENGTH)
-  const argument = name + (plan.includes('/') ? plan.replaceAll('/', '?') : plan)
+  return { name, argument: name + policy.slice(name.length, MAX_ARGUMENT_LENGTH).replaceAll('/', '?') }
+})
+
+function readPolicy({ policy, fallback, fail }: Partial<Policy>, id: string, cost: number, log?: Log): PolicyItem {
+  check(typeof policy === 'string', WANT_POLICY)
+  const { name, argument } = readPolicyName(policy)
   if (fallback === undefined || fallback === 'open' || fallback === 'closed') {
     check(fail !== 'local', 'a policy needs a rule as its fallback to fail "local"')
     check(!fail || !fallback || fail === fallback, 'the fallback and fail of a policy contradict each other')

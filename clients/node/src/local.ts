@@ -14,11 +14,14 @@ export interface Counter extends Limited {
 
 /** The store's last answer for a key. */
 interface Usage extends Answer {
+  key: string
   rule: Rule
   /** Goes on from the answer, once a call has been counted in this process. */
   tally: Tally | undefined
 }
 
+/** How many answers may wait to be filed. */
+const MAX_UNFILED = 16
 /** Keeps sums of fractions from missing a whole token. */
 const ROUNDING = 1e-9
 /** The wait for a place. Requests mostly end long before their leases, but nobody knows when. */
@@ -26,7 +29,10 @@ export const PLACE_RETRY_MS = 1000
 
 /** A count goes on from the store's last answer, so that an outage gives no caller a fresh allowance. */
 export class LocalCounts {
-  readonly #usages: Table<Usage>
+  /** Is read through #usages. */
+  readonly #filed: Table<Usage>
+  /** The latest answers, oldest first. */
+  readonly #unfiled: Usage[] = []
   /** The keys without an answer are apart, so that a flood which a full store refuses displaces no answer. */
   readonly #unanswered: Table<Usage>
   /** The open reservations of this process, by their caller and policy. */
@@ -35,9 +41,14 @@ export class LocalCounts {
 
   /** share is the part of each limit that this process grants. */
   constructor(maxKeys: number, share: number) {
-    this.#usages = new Table(maxKeys, shareUsed)
+    this.#filed = new Table(maxKeys, shareUsed)
     this.#unanswered = new Table(maxKeys, shareUsed)
     this.#share = share
+  }
+
+  get #usages(): Table<Usage> {
+    this.fileAnswers()
+    return this.#filed
   }
 
   /** Notes the store's answer. need is the number of tokens for which a refusal has its wait. */
@@ -51,20 +62,35 @@ export class LocalCounts {
     } else if (exceeded && remaining === 0 && (need === 0 || rule.algorithm === 'window')) {
       used++ // it may be overdrawn
     }
-    // Changing an entry in place spares the collector, and a second look-up.
-    let usage = this.#usages.get(key)
-    if (!usage) {
-      usage = this.#unanswered.get(key) ?? unused(rule, now)
-      this.#unanswered.delete(key)
-      this.#usages.set(key, usage)
+    const retryAt = retryAfterMs && now + retryAfterMs
+    const usage = { key, rule, at: now, used, retryAt, resetAt: now + resetAfterMs, tally: undefined }
+    if (this.#unfiled.push(usage) >= MAX_UNFILED) this.fileAnswers()
+  }
+
+  /**
+   * Moves the latest answers into the table. That is the slowest part of a call, since the table is too
+   * large for the CPU's caches. So it is done while the store answers the next call.
+   */
+  fileAnswers(): void {
+    for (let answer = this.#unfiled.shift(); answer; answer = this.#unfiled.shift()) {
+      const { key, rule, used, at } = answer
+      const known = this.#filed.get(key)
+      const tally = (known ?? this.#unanswered.get(key))?.tally
+      // A larger count has calls that the store has not seen, and holds in a second outage too.
+      if (tally && tally.used(rule, at) > used) answer.tally = tally
+      if (known) {
+        // Changing an entry in place spares the collector, and a second look-up.
+        known.rule = rule
+        known.at = at
+        known.used = used
+        known.retryAt = answer.retryAt
+        known.resetAt = answer.resetAt
+        known.tally = answer.tally
+      } else {
+        this.#unanswered.delete(key)
+        this.#filed.set(key, answer)
+      }
     }
-    usage.rule = rule
-    usage.at = now
-    usage.used = used
-    usage.retryAt = retryAfterMs && now + retryAfterMs
-    usage.resetAt = now + resetAfterMs
-    // A larger count has calls that the store has not seen, and holds in a second outage too.
-    if (usage.tally && usage.tally.used(rule, now) <= used) usage.tally = undefined
   }
 
   /** Returns when the store last answered for a key, if that was under this rule, and otherwise 0. */
@@ -119,7 +145,7 @@ export class LocalCounts {
     // Under a share, tokens weigh more. A call that the whole limit could allow still fits.
     const weigh = (tokens: number) => Math.min(tokens / this.#share, Math.max(tokens, rule.burst))
     const answered = this.#usages.get(counter.key)
-    const usage = answered ?? this.#unanswered.get(counter.key) ?? unused(rule, now)
+    const usage = answered ?? this.#unanswered.get(counter.key) ?? unused(counter.key, rule, now)
     const tally = (usage.tally ??= tallyOf(rule, usage))
     const need = weigh(overdraw ? 1 : Math.max(counter.cost, counter.least))
     let used = tally.used(rule, now)
@@ -145,8 +171,8 @@ function shareUsed({ rule, tally, used, resetAt }: Usage, now: number): number {
   return (tally?.used(rule, now) ?? (now < resetAt ? used : 0)) / rule.burst
 }
 
-function unused(rule: Rule, now: number): Usage {
-  return { rule, at: now, used: 0, retryAt: 0, resetAt: now, tally: undefined }
+function unused(key: string, rule: Rule, now: number): Usage {
+  return { key, rule, at: now, used: 0, retryAt: 0, resetAt: now, tally: undefined }
 }
 
 /** Returns a status without figures. */

@@ -1,23 +1,61 @@
-// Tells a login that is wrong from an outage.
-import { isReply, type StoreError } from './error.js'
+// Logs in, and tells a login that is wrong from an outage.
+import { isReply, type ReplyError, type StoreError } from './error.js'
+import type { Ask } from './topology.js'
+import type { Credentials } from './url.js'
+
+/** A connection of this name gets the closing notice. */
+const CLIENT_NAME = 'cellserver-limiter'
 
 /** These reject a login, also as the reply to a connection's first command. */
 export const LOGIN_ERROR = /^(?:WRONGPASS|NOAUTH|DENIED)\b/
 /** A server without room for a client sends this, whatever the command. */
 const NO_ROOM = /^ERR max number of clients/
+/** A server or proxy that speaks only RESP2 answers HELLO so. */
+const LACKS_HELLO = /NOPROTO|unknown command.*hello/is
+/** Such a server answers AUTH so if it has no password or no users. Its reply to the first command then tells. */
+const IGNORES_AUTH = /no password is set|without any password configured|wrong number of arguments for 'auth'/
 
-/** Reports whether an error of ioredis in a handshake is about the URL's user, password or database. */
+export interface Login extends Credentials {
+  db: number
+}
+
+/** Makes the handshake of a new connection. It rejects with the error that has ended it. */
+export async function logIn(ask: Ask, { username, password = username && '', db }: Login): Promise<void> {
+  const step: Ask = (command, ...args) => ask(command, ...args).catch((cause: unknown) => {
+    if (isReply(cause)) (cause as ReplyError).command = command
+    throw cause
+  })
+  const unless = (harmless: RegExp, cause: unknown) => {
+    if (!isReply(cause) || !harmless.test((cause as Error).message)) throw cause
+  }
+  const hello = password === undefined ? ['3'] : ['3', 'AUTH', username ?? 'default', password]
+  try {
+    // Unlike CLIENT SETNAME, this needs no permission. A proxy that rejects the name gets a plain HELLO.
+    await step('hello', ...hello, 'SETNAME', CLIENT_NAME).catch((cause: unknown) => {
+      if (mayRejectName(cause)) return step('hello', ...hello)
+      throw cause
+    })
+  } catch (cause) {
+    unless(LACKS_HELLO, cause)
+    if (password !== undefined) {
+      await step('auth', ...(username ? [username] : []), password).catch((cause: unknown) => { unless(IGNORES_AUTH, cause) })
+    }
+  }
+  if (db !== 0) await step('select', `${db}`)
+}
+
+/** Reports whether an error in a handshake is about the URL's user, password or database. */
 export function rejectsLogin(cause: unknown): boolean {
-  const { message, command } = cause as Error & { command?: { name: string } }
+  const { message, command } = cause as ReplyError
   if (!isReply(cause) || NO_ROOM.test(message)) return false
   if (LOGIN_ERROR.test(message)) return true
-  if (command?.name !== 'hello') return /^(?:ERR|NOPERM) /.test(message) // it is AUTH or SELECT
+  if (command !== 'hello') return /^(?:ERR|NOPERM) /.test(message) // it is AUTH or SELECT
   // The error for an unknown command or option may quote the word AUTH.
   return /^ERR (?!unknown|syntax).*(?:AUTH|password)/i.test(message)
 }
 
 /** Reports whether HELLO could succeed without SETNAME. */
-export function mayRejectName(cause: unknown): boolean {
+function mayRejectName(cause: unknown): boolean {
   const { message } = cause as Error
   return isReply(cause) && /^(?:ERR|NOPERM) /.test(message) && !NO_ROOM.test(message) && !rejectsLogin(cause)
 }

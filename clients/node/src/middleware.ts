@@ -42,13 +42,22 @@ export type Decide<Request> = (request: Request, exchange: Exchange) => Promise<
 
 const OPTIONS = ['key', 'header', 'trustedProxies', 'trustUnixSocket', 'ipv6Bits', 'onRefusal']
 
-const decisions = new WeakMap<object, Decision>()
-/** Those of a request, with the latest last. */
-const reservations = new WeakMap<object, Reservation[]>()
+// These name properties of a request. A WeakMap would cost each request more than its headers do.
+const DECISION = Symbol('cellserver.decision')
+const RESERVATIONS = Symbol('cellserver.reservations')
+
+interface Marked {
+  [DECISION]?: Decision
+  /** The latest comes last. */
+  [RESERVATIONS]?: Reservation[]
+  /** In NestJS on Fastify, middleware gets Node's request, and a handler gets Fastify's, which wraps that. */
+  raw?: Marked
+}
 
 /** Returns the latest decision on a request of Express or Fastify, or on a context of Hono. */
 export function decisionOf(request: object): Decision | undefined {
-  return decisions.get(request) ?? decisions.get(rawOf(request))
+  const marked = request as Marked | undefined
+  return marked?.[DECISION] ?? marked?.raw?.[DECISION]
 }
 
 /**
@@ -56,14 +65,10 @@ export function decisionOf(request: object): Decision | undefined {
  * throws a TypeError if no reserve middleware has run for it.
  */
 export function reservationOf(request: object): Reservation {
-  const reservation = (reservations.get(request) ?? reservations.get(rawOf(request)))?.at(-1)
+  const marked = request as Marked | undefined
+  const reservation = (marked?.[RESERVATIONS] ?? marked?.raw?.[RESERVATIONS])?.at(-1)
   check(reservation, 'reservationOf wants the request, or the context of Hono, of a route with the reserve middleware')
   return reservation
-}
-
-/** In NestJS on Fastify, middleware gets Node's request, and a handler gets Fastify's, which wraps that. */
-function rawOf(request: object): object {
-  return (request as { raw?: object } | undefined)?.raw ?? request
 }
 
 /**
@@ -107,7 +112,8 @@ export function decider<Request extends object>(
 
   const reserve = async (request: Request, exchange: Exchange, id: Key, chosen: Limits) => {
     const reservation = await limiter.reserve(id, chosen, { cost: typeof cost === 'function' ? await cost(request) : cost })
-    reservations.set(request, [...(reservations.get(request) ?? []), reservation])
+    const marked: Marked = request
+    marked[RESERVATIONS] = [...(marked[RESERVATIONS] ?? []), reservation]
     if (isOver(exchange)) return undefined
     if (reservation.decision.allowed) whenOver(exchange, () => void reservation.settle())
     return reservation.decision
@@ -121,7 +127,7 @@ export function decider<Request extends object>(
     if (id !== undefined || exempt) {
       decision = await (reserving ? reserve(request, exchange, id ?? UNKNOWN, chosen) : limiter.check(id ?? UNKNOWN, chosen))
     }
-    if (decision) decisions.set(request, decision)
+    if (decision) (request as Marked)[DECISION] = decision
     if (!decision?.allowed) cancelReservations(request)
     return decision
   }
@@ -129,7 +135,7 @@ export function decider<Request extends object>(
 
 /** Gives back the estimates of a request that will not reach its handler. */
 export function cancelReservations(request: object): void {
-  for (const reservation of reservations.get(request) ?? []) {
+  for (const reservation of (request as Marked)[RESERVATIONS] ?? []) {
     void cancel(reservation)
   }
 }

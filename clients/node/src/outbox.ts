@@ -3,7 +3,8 @@
 //
 // What a full store has refused waits in a second queue with a bound of its own, so that a flood of
 // new callers neither displaces nor delays what the store would take.
-import type { Command, Request } from './connection.js'
+import type { Request } from './connection.js'
+import type { Command } from './resp.js'
 import { waitAtMost } from './deadline.js'
 import { closedError, NoRoom, Rejection, StoreError } from './error.js'
 import { type ExitWatcher, watchExit } from './exit.js'

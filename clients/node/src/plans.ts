@@ -1,5 +1,5 @@
 // What the store's replies have said of policies, for deciding in an outage.
-import { keyOf, storedKey } from './key.js'
+import { keyEnd, keyOf, keyStart } from './key.js'
 import type { FailureMode, PolicyItem } from './limits.js'
 import type { LocalCounts } from './local.js'
 import type { Rule } from './rule.js'
@@ -9,6 +9,8 @@ export interface PolicyLimit {
   name: string
   rule: Rule
   fail: FailureMode
+  /** Follows the caller in the key of its local count. */
+  keyEnd: string
 }
 
 /** What a reply said of one policy. An exempt identity has no limits. */
@@ -90,6 +92,10 @@ export class Plans {
   }
 }
 
-export function localKey(id: string, { name, rule }: PolicyLimit): string {
-  return storedKey(LOCAL_PREFIX, id, name, rule)
+export function policyLimit(name: string, rule: Rule, fail: FailureMode): PolicyLimit {
+  return { name, rule, fail, keyEnd: keyEnd(name, rule) }
+}
+
+export function localKey(id: string, limit: PolicyLimit): string {
+  return keyStart(LOCAL_PREFIX, id) + limit.keyEnd
 }

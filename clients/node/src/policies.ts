@@ -1,7 +1,7 @@
 // Calls that name the server's policies.
 import { DAY_MS } from './calendar.js'
 import type { Charge } from './charges.js'
-import type { Command } from './connection.js'
+import type { Command } from './resp.js'
 import { decide, type Decision, type Status } from './decision.js'
 import { NEEDS_RESERVE, StoreError } from './error.js'
 import { type Figures, readFigures, waitOf } from './figures.js'
@@ -9,9 +9,10 @@ import { keyOf, policyIdentity } from './key.js'
 import type { Kind, OnFailure, Waiting } from './kind.js'
 import { type FailureMode, isPolicy, type Item, type LimitItem, type PolicyItem } from './limits.js'
 import { type Counter, statusOf } from './local.js'
+import { memoize } from './memo.js'
 import type { Delivery } from './outbox.js'
 import type { Parts } from './parts.js'
-import { localKey, Plans, type PolicyLimit, type Terms } from './plans.js'
+import { localKey, Plans, type PolicyLimit, policyLimit, type Terms } from './plans.js'
 import { isLong, limitsPlaces, parseRule, type Rule } from './rule.js'
 import type { Store } from './store.js'
 import { windowAt } from './tally.js'
@@ -20,6 +21,8 @@ type LimitReply = [
   policy: string, name: string, rule: string, fail: FailureMode, shadow: number,
   ...figures: Figures, assigned: number, banMs: number, triple?: number,
 ]
+const RULE = 2
+const SHADOW = 4
 const LIMIT = 6
 const ASSIGNED = 10
 const BAN_MS = 11
@@ -33,6 +36,8 @@ const BLOCKED = 2
  * minute too would fill the outbox within a long outage.
  */
 const EXACT_PERIOD_MS = 3_600_000
+/** How many limits with the same rule are remembered. */
+const MAX_LIMITS_WITH_RULE = 16
 
 export class Policies implements Kind<PolicyItem> {
   readonly #parts: Parts
@@ -45,7 +50,7 @@ export class Policies implements Kind<PolicyItem> {
 
   /** Reports whether an outage would have the call refused. */
   failsClosed(item: PolicyItem): boolean {
-    return (this.#plans.terms(item.id, item)?.limits ?? [item]).some(({ fail }) => fail === 'closed')
+    return this.#plans.terms(item.id, item)?.limits.some(({ fail }) => fail === 'closed') ?? item.fail === 'closed'
   }
 
   /** Reports whether it is a policy that limits requests in flight, as far as this process knows. */
@@ -159,7 +164,7 @@ export class Policies implements Kind<PolicyItem> {
       const item = items[i] as Item
       const own = rows.filter(row => (readRule ? row[TRIPLE] === i : row[0] === item.name))
       if (!isPolicy(item)) {
-        const status = own[0] && readRule?.(item, own[0].slice(5, 10) as Figures)
+        const status = own[0] && readRule?.(item, figuresOf(own[0]))
         if (status) statuses.push(status)
         if (own[0] === decisiveRow) decisive = status
         continue
@@ -168,17 +173,14 @@ export class Policies implements Kind<PolicyItem> {
       const terms: Terms = { policy: item.name, limits: [], shadows: [], assigned }
       let banMs = 0
       for (const row of own) {
-        const [policy, name, text, fail, shadow] = row
-        if (shadow) {
-          terms.shadows.push(text)
+        if (row[SHADOW]) {
+          terms.shadows.push(row[RULE])
           continue
         }
         banMs = Math.max(banMs, row[BAN_MS])
-        // A count of 0 is sent as 1, which every client can read.
-        const rule = parseRule(row[LIMIT] === 0 ? text.replace(/^\d+/, '0') : text)
-        const limit = { name: `${policy}/${name}`, rule, fail }
+        const limit = limitOf(row)
         const counter = counterOf(item.id, limit, item.cost)
-        const status = readFigures(counter, row.slice(5, 10) as Figures, 1)
+        const status = readFigures(counter, figuresOf(row), 1)
         this.#parts.local.remember(counter.key, limit.rule, status, charge ? 1 : Math.max(item.cost, 1), now)
         if (row === decisiveRow) decisive = status
         terms.limits.push(limit)
@@ -199,6 +201,25 @@ export class Policies implements Kind<PolicyItem> {
   }
 }
 
+function figuresOf(row: LimitReply): Figures {
+  return [row[5], row[6], row[7], row[8], row[9]]
+}
+
+/** By the rule's text, the limits that replies have named lately. */
+const limitsWithRule = memoize(() => [] as { row: LimitReply; limit: PolicyLimit }[])
+
+/** Returns the limit that a row describes. It is worked out once, and not for each reply. */
+function limitOf(row: LimitReply): PolicyLimit {
+  const [policy, name, sent, fail] = row
+  // A count of 0 is sent as 1, which every client can read.
+  const text = row[LIMIT] === 0 ? sent.replace(/^\d+/, '0') : sent
+  const known = limitsWithRule(text)
+  for (const { row: other, limit } of known) if (other[0] === policy && other[1] === name && limit.fail === fail) return limit
+  const limit = policyLimit(`${policy}/${name}`, parseRule(text), fail)
+  if (known.unshift({ row, limit }) > MAX_LIMITS_WITH_RULE) known.pop()
+  return limit
+}
+
 /** Only a reply to a command of triples says so. CL.CHECK has a single caller. */
 function hasBlockedCaller(row: LimitReply): boolean {
   return row[BAN_MS] === -1
@@ -206,12 +227,14 @@ function hasBlockedCaller(row: LimitReply): boolean {
 
 /** Returns the shortest lease of the places in a reply, or Infinity. A shadow limit has places too. */
 export function shortestLease([, , , rows]: Reply): number {
-  return Math.min(...rows.filter(([, , text]) => limitsPlaces(text)).map(([, , text]) => parseRule(text).periodMs))
+  let leaseMs = Infinity
+  for (const row of rows) if (limitsPlaces(row[RULE])) leaseMs = Math.min(leaseMs, parseRule(row[RULE]).periodMs)
+  return leaseMs
 }
 
 /** A fallback's rule counts only in the failure mode local, which a Limiter without a URL always has. */
 function fallbackOf({ name, rule, fail }: PolicyItem): PolicyLimit[] | undefined {
-  return rule && fail === 'local' ? [{ name: `${name}/fallback`, rule, fail }] : undefined
+  return rule && fail === 'local' ? [policyLimit(`${name}/fallback`, rule, fail)] : undefined
 }
 
 /** Returns the rules that take a charge. */

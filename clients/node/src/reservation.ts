@@ -57,7 +57,9 @@ class Ledger {
   readonly #owner: Reservations
   readonly #items: Item[]
   readonly #outcome: Outcome
-  readonly #controller = new AbortController()
+  /** Few applications ask for the signals, so they are made on demand. */
+  #ended: AbortController | undefined
+  #hasEnded = false
   #lost: AbortController | undefined
   readonly #reported = new Map<Item, number>()
   /** Set by the settling. */
@@ -78,7 +80,9 @@ class Ledger {
   }
 
   get signal(): AbortSignal {
-    return this.#controller.signal
+    this.#ended ??= new AbortController()
+    if (this.#hasEnded) this.#ended.abort(SETTLED)
+    return this.#ended.signal
   }
 
   /** Changes nothing if it throws. With adds, the cost comes on top of what was reported. */
@@ -103,12 +107,14 @@ class Ledger {
 
   /** A limit for which nothing was reported keeps its estimate, unless the work has not run. */
   settle(hasRun: boolean): Promise<void> {
-    this.#controller.abort(SETTLED)
+    this.#hasEnded = true
+    this.#ended?.abort(SETTLED)
     if (this.#settled) return this.#sent ?? Promise.resolve()
-    const costs = new Map(this.#items.map(item => [item, this.#reported.get(item) ?? (hasRun ? item.cost : 0)]))
+    const costs = new Map<Item, number>()
+    for (const item of this.#items) costs.set(item, this.#reported.get(item) ?? (hasRun ? item.cost : 0))
     this.#settled = costs
     const steps = this.#outcome.steps.map(step => step.settle(item => costs.get(item) ?? 0))
-    this.#sent = Promise.all(steps).then(() => undefined)
+    this.#sent = steps.length === 1 ? steps[0] as Promise<void> : Promise.all(steps).then(() => undefined)
     this.#owner.ended(this, this.#sent)
     this.#owner.freed(this.#items, this.#outcome.decision)
     return this.#sent
@@ -208,6 +214,15 @@ export class Reservations implements ExitWatcher {
   }
 }
 
+const HANDLE = Symbol('handle')
+interface Handled {
+  [HANDLE]: { ledger: Ledger }
+}
+
+// All reservations share these getters. With getters of its own, each would be a slow kind of object.
+const SIGNAL = { enumerable: true, configurable: true, get(this: Handled) { return this[HANDLE].ledger.signal } }
+const LOST = { enumerable: true, configurable: true, get(this: Handled) { return this[HANDLE].ledger.lost.signal } }
+
 function reservationFor(ledger: Ledger, decision: Decision): Reservation {
   // The methods work apart from their object, so what is watched is something that all of them use.
   const handle = { ledger }
@@ -216,13 +231,14 @@ function reservationFor(ledger: Ledger, decision: Decision): Reservation {
     if (cost !== undefined) handle.ledger.report(cost, false)
     await handle.ledger.settle(true)
   }
-  return {
+  const reservation = {
     decision,
-    get signal() { return handle.ledger.signal },
-    get lost() { return handle.ledger.lost.signal },
     add: (tokens: Cost) => { handle.ledger.report(tokens, true) },
     settle,
     [Symbol.asyncDispose]: () => settle(),
     [CANCEL]: () => handle.ledger.settle(false),
-  } as unknown as Reservation
+    [HANDLE]: handle,
+  }
+  Object.defineProperty(reservation, 'signal', SIGNAL)
+  return Object.defineProperty(reservation, 'lost', LOST) as unknown as Reservation
 }

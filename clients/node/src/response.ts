@@ -2,6 +2,7 @@
 // IETF's specification.
 import { type Decision, hasFigures, mostPressing, type Status } from './decision.js'
 import { percentEncode } from './key.js'
+import { memoize } from './memo.js'
 import { limitsPlaces, parseRule } from './rule.js'
 
 const PROBLEM_TYPES = 'https://iana.org/assignments/http-problem-types#'
@@ -32,16 +33,19 @@ export function responseHeaders(
     const items = [...(earlier('RateLimit') ?? '').matchAll(/"(?:[^"\\]|\\.)*"(?:; *r=0; *t=(\d+))?/g)]
     headers['Retry-After'] = `${Math.max(retryAfter(decision), ...items.map(item => Number(item[1] ?? 0)))}`
   }
-  const extend = (name: string, items: string[]) => {
-    const before = earlier(name)
-    if (before && /^[\w-]+=/.test(before)) return // the dictionary of draft 7, which an item would spoil
-    if (items.length > 0) headers[name] = (before ? [before, ...items] : items).join(', ')
+  let policies = '', quotas = ''
+  for (const status of limits) {
+    if (status.rule) policies = joined(policies, policyItem(status, now))
+    if (hasFigures(status)) quotas = joined(quotas, quotaItem(status))
   }
-  extend('RateLimit-Policy', limits.filter(status => status.rule).map(status => policyItem(status, now)))
-  extend('RateLimit', limits.filter(hasFigures).map(quotaItem))
+  policies &&= extended(earlier('RateLimit-Policy'), policies)
+  quotas &&= extended(earlier('RateLimit'), quotas)
+  if (policies) headers['RateLimit-Policy'] = policies
+  if (quotas) headers['RateLimit'] = quotas
   if (!decisive || !hasFigures(decisive)) return headers
 
-  const shown = Number(earlier('X-RateLimit-Remaining')) / Number(earlier('X-RateLimit-Limit'))
+  const remaining = earlier('X-RateLimit-Remaining')
+  const shown = remaining === undefined ? NaN : Number(remaining) / Number(earlier('X-RateLimit-Limit'))
   if (decisive.exceeded || !(decisive.remaining / decisive.limit >= shown)) {
     // A window ends on a whole second, and resetAfterMs is rounded up already.
     const { algorithm } = parseRule(decisive.rule)
@@ -51,6 +55,15 @@ export function responseHeaders(
     if (hasReset(decisive)) headers['X-RateLimit-Reset'] = `${round((now + decisive.resetAfterMs) / 1000)}`
   }
   return headers
+}
+
+function joined(list: string, items: string): string {
+  return list ? `${list}, ${items}` : items
+}
+
+/** Returns a list with more items, or nothing for the dictionary of draft 7, which an item would spoil. */
+function extended(list: string | undefined, items: string): string {
+  return list && /^[\w-]+=/.test(list) ? '' : joined(list ?? '', items)
 }
 
 export interface Refusal {
@@ -66,7 +79,7 @@ export function refusal({ overLimit, limits, decisive }: Decision, accept: strin
   const [status, type, title] = overLimit
     ? [429, 'quota-exceeded', 'Quota Exceeded'] as const
     : [503, 'temporary-reduced-capacity', 'Temporary Reduced Capacity'] as const
-  const violated = onePerName(limits).filter(s => (overLimit ? s.exceeded : s.source === 'fail_closed')).map(publicName)
+  const violated = onePerName(limits).filter(s => (overLimit ? s.exceeded : s.source === 'fail_closed')).map(s => publicName(s.name))
   const problem = { type: PROBLEM_TYPES + type, title, status, 'violated-policies': violated }
   const [contentType, text] = acceptsJson(accept)
     ? ['application/problem+json', JSON.stringify(problem)]
@@ -97,21 +110,23 @@ function hasReset({ limit, rule }: Status): boolean {
   return limit > 0 && !limitsPlaces(rule)
 }
 
-function publicName({ name }: Status): string {
+function publicName(name: string): string {
   return percentEncode(name, /[^ -~]+|%/g)
 }
 
+const quotedName = memoize(name => JSON.stringify(publicName(name)))
+
 function policyItem(status: Status, now: number): string {
-  if (limitsPlaces(status.rule)) return `${JSON.stringify(publicName(status))};q=${status.limit};qu="concurrent-requests"`
+  if (limitsPlaces(status.rule)) return `${quotedName(status.name)};q=${status.limit};qu="concurrent-requests"`
   const { count, periodMs, calendar } = parseRule(status.rule), period = calendar?.periodAt(now)
   const ms = period ? period.end - period.start : periodMs
   const factor = 1000 / gcd(ms, 1000) // w is whole seconds, so 1 in 1.5 s becomes 2 in 3 s
-  return `${JSON.stringify(publicName(status))};q=${Math.min(count * factor, MAX_INTEGER)};w=${(ms * factor) / 1000}`
+  return `${quotedName(status.name)};q=${Math.min(count * factor, MAX_INTEGER)};w=${(ms * factor) / 1000}`
 }
 
 function quotaItem(status: Status): string {
   const wait = Math.ceil(untilMoreTokens(status) / 1000)
-  const item = `${JSON.stringify(publicName(status))};r=${Math.min(status.remaining, MAX_INTEGER)}`
+  const item = `${quotedName(status.name)};r=${Math.min(status.remaining, MAX_INTEGER)}`
   return wait > 0 ? `${item};t=${wait}` : item
 }
 

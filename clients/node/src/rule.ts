@@ -1,5 +1,6 @@
 // The notation of rules, as the Go package internal/rule/notation reads it.
 import { Calendar, DAY_MS } from './calendar.js'
+import { memoize } from './memo.js'
 import { hintFor, readMilliseconds, readTokens } from './spelling.js'
 
 export interface Rule {
@@ -29,8 +30,6 @@ export const MAX_LOG_COUNT = 1000
 export const MAX_PERIOD_MS = 36_500 * DAY_MS
 const MAX_PLACES = 1000
 const DEFAULT_LEASE_MS = 60_000
-/** Bounds the cache, since rules may be made of users' data. */
-const MAX_CACHED_RULES = 1000
 
 const UNITS = new Map([['d', DAY_MS], ['h', HOUR_MS], ['m', 60_000], ['s', 1000], ['ms', 1]])
 const SHORTEST_DAYS = new Map([['day', 0.5], ['week', 6], ['month', 27], ['year', 364]])
@@ -40,17 +39,8 @@ const RULE = new RegExp(
 const CALENDAR = /^(?:1 ?)?(days?|weeks?|wk|years?|yr?|(?:months?|mo)(?::(0?[1-9]|[12]\d|3[01]))?)(?:@([\w/+-]+))?$/i
 const CONCURRENT = /^([^ /]+) concurrent(?: lease ([^ ]+))?$/i
 
-const cache = new Map<string, Rule>()
-
 /** Reads a rule such as "100/1m burst 20", or throws a TypeError. It does not check the zone. */
-export function parseRule(text: string): Rule {
-  let rule = cache.get(text)
-  if (!rule) {
-    if (cache.size >= MAX_CACHED_RULES) cache.clear()
-    cache.set(text, (rule = parse(text)))
-  }
-  return rule
-}
+export const parseRule = memoize(parse)
 
 /** Reports whether a rule in its canonical spelling limits the requests in flight. */
 export function limitsPlaces(text: string): boolean {

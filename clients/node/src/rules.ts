@@ -1,6 +1,6 @@
 // Calls whose rules the caller sends.
 import type { Charge } from './charges.js'
-import type { Command } from './connection.js'
+import type { Command } from './resp.js'
 import { decide, type Decision, type Status } from './decision.js'
 import type { StoreError } from './error.js'
 import { type Figures, readFigures, waitOf } from './figures.js'

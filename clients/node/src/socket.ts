@@ -1,105 +1,138 @@
 import net from 'node:net'
 import tls from 'node:tls'
-import { AbstractConnector, Redis, type RedisOptions } from 'ioredis'
-import { mayRejectName, rejectsLogin } from './login.js'
-import { setImmediate } from './timers.js'
-import { type Credentials, splitAddress } from './url.js'
+import { ReplyError } from './error.js'
+import { type Login, logIn } from './login.js'
+import { type Command, encode, Parser } from './resp.js'
+import { splitAddress } from './url.js'
 
-/** One ioredis client is one socket. It never reconnects, queues or sends a command again. */
-const SINGLE_USE: RedisOptions = {
-  retryStrategy: null, enableOfflineQueue: false, enableReadyCheck: false,
-  autoResendUnfulfilledCommands: false, maintNotifications: 'disabled', disableClientInfo: true,
-  connectTimeout: 0,
-}
+const KEEP_ALIVE_MS = 30_000
+const READ_BYTES = 16 << 10
 
-/** A connection of this name gets the closing notice. */
-const CLIENT_NAME = 'cellserver-limiter'
-/** The last bytes before a planned close: no command that is still unanswered has run, or will. */
-const CLOSING_NOTICE = Buffer.from('>1\r\n+closing\r\n')
-
-export interface Login extends Credentials {
+export interface LinkSettings extends Login {
   tls: tls.ConnectionOptions | undefined
-  db: number
 }
 
-/** A socket of our own, on which ioredis writes commands and reads replies. */
-export interface Link {
-  socket: net.Socket
-  redis: Redis
-  /** Whether the server has sent the closing notice. */
-  closing: boolean
-}
+/** Gets the reply to a command. The error is a ReplyError, or else says that the link has ended without a reply. */
+export type Receive = (error: Error | undefined, reply?: unknown) => void
 
-/** Reports whether the other end has closed or reset a link, as opposed to this process. */
-export function closedByPeer({ socket, closing }: Link): boolean {
-  return closing || socket.readableEnded || isReset(socket.errored)
-}
-
-function isReset(error: NodeJS.ErrnoException | null | undefined): boolean {
-  return error?.code === 'ECONNRESET' || error?.code === 'EPIPE'
+interface Receiver {
+  receive: Receive
+  next: Receiver | undefined
 }
 
 /**
  * Connects and logs in. It calls ready at most once, and failed for every fault and at the socket's
  * end. The socket does not keep the process alive.
  */
-export function openLink(address: string, login: Login, ready: () => void, failed: (cause: unknown) => void): Link {
-  const place = address.startsWith('/') ? { path: address } : splitAddress(address)
-  const socket = login.tls ? tls.connect({ ...place, ...login.tls }) : net.connect(place)
-  class Connector extends AbstractConnector {
-    constructor() {
-      super(0)
-    }
-
-    override connect(): Promise<net.Socket> {
-      return Promise.resolve(socket)
-    }
-
-    override disconnect(): void {
-      socket.destroy()
-    }
-  }
-  const { username, password = username && '' } = login
-  const redis = new Redis({ ...SINGLE_USE, ...place, username, password, tls: login.tls, Connector })
-  const link = { socket, redis, closing: false }
-  nameInHandshake(redis, failed)
-  readAfterFailedWrite(socket)
-  onClosingNotice(socket, () => {
-    link.closing = true
-    failed(new Error('the server has closed the connection'))
+export function openLink(address: string, settings: LinkSettings, ready: () => void, failed: (cause: unknown) => void): Link {
+  const link = new Link(address, settings.tls, failed)
+  const ask = (command: string, ...args: string[]) => new Promise((resolve, reject) => {
+    link.add({ command, args }, (error, reply) => { if (error) reject(error); else resolve(reply) })
+    link.flush()
   })
-  redis.on('error', failed)
-  socket.unref()
-  socket.on('error', failed)
-  socket.on('close', () => { failed(new Error('the connection was lost')) })
-
-  // The event "ready" of ioredis goes through process.nextTick, which Jest's fake timers replace.
-  let loggedIn = false
-  const lookSoon = () => setImmediate(() => {
-    if (loggedIn || redis.status !== 'ready') return
-    loggedIn = true
-    socket.off('data', lookSoon)
-    // Given the database itself, ioredis would go on in database 0 if SELECT failed.
-    if (login.db === 0) ready()
-    else redis.select(login.db).then(ready, failed)
+  // The password is not written before the certificate is verified.
+  link.socket.once(settings.tls ? 'secureConnect' : 'connect', () => {
+    link.socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS)
+    logIn(ask, settings).then(ready, failed)
   })
-  socket.on('data', lookSoon)
   return link
 }
 
 /**
- * Adds the name to the HELLO of ioredis, whose own option would send CLIENT SETNAME, which needs a
- * permission. A proxy that rejects the name gets a plain HELLO.
+ * One socket, which never reconnects or sends a command again. Each command's receiver is called exactly
+ * once, in the order of the commands, whether or not its caller still waits. So no reply can reach another.
  */
-function nameInHandshake(redis: Redis, failed: (cause: unknown) => void): void {
-  const hello = (words: (string | number)[]) => redis.call('hello', [...words, 'SETNAME', CLIENT_NAME]).catch((cause: unknown) => {
-    if (mayRejectName(cause)) return redis.call('hello', words)
-    if (!rejectsLogin(cause)) throw cause
-    // After some rejections, ioredis would print a warning and go on. So it must not see them.
-    failed(cause)
-    throw new Error('the login is rejected')
-  })
-  Object.assign(redis, { hello })
+export class Link {
+  readonly socket: net.Socket
+  /** Whether the server has sent the closing notice: no command that is still unanswered has run, or will. */
+  closing = false
+  readonly #failed: (cause: unknown) => void
+  readonly #parser = new Parser(reply => { this.#onReply(reply) }, message => { this.#onPush(message) })
+  /** The commands that flush will write, in latin1. */
+  #output = ''
+  // Those of the unanswered commands. Array.shift would copy a long queue for each reply.
+  #first: Receiver | undefined
+  #last: Receiver | undefined
+
+  constructor(address: string, secure: tls.ConnectionOptions | undefined, failed: (cause: unknown) => void) {
+    this.#failed = failed
+    const place = address.startsWith('/') ? { path: address } : splitAddress(address)
+    // onread spares each reply a new buffer, and the way through a Readable.
+    const onread = { buffer: Buffer.allocUnsafeSlow(READ_BYTES), callback: this.#onRead }
+    const options = { ...place, ...secure, onread }
+    this.socket = secure ? tls.connect(options) : net.connect(options as net.NetConnectOpts)
+    readAfterFailedWrite(this.socket)
+    this.socket.unref()
+    this.socket.on('error', failed)
+    this.socket.on('close', () => {
+      failed(new Error('the connection was lost'))
+      this.#failUnanswered()
+    })
+  }
+
+  /** Whether every command has been answered. */
+  get isIdle(): boolean {
+    return !this.#first
+  }
+
+  /** Whether the other end has closed or reset it, as opposed to this process. */
+  get closedByPeer(): boolean {
+    return this.closing || this.socket.readableEnded || isReset(this.socket.errored)
+  }
+
+  /** Adds a command to the next write. */
+  add(command: Command, receive: Receive): void {
+    this.#output += encode(command)
+    const receiver = { receive, next: undefined }
+    if (this.#last) this.#last.next = receiver
+    else this.#first = receiver
+    this.#last = receiver
+  }
+
+  flush(): void {
+    const output = this.#output
+    this.#output = ''
+    if (output) this.socket.write(output, 'latin1')
+  }
+
+  readonly #onRead = (length: number, chunk: Uint8Array): boolean => {
+    try {
+      if (!this.socket.destroyed) this.#parser.feed(chunk as Buffer, length)
+    } catch (error) {
+      this.socket.destroy() // nothing after this can be matched to a command
+      this.#failed(error)
+    }
+    return true
+  }
+
+  #onReply(reply: unknown): void {
+    const receive = this.#shift()
+    // A server that turns a client away may say why before it is asked.
+    if (!receive) throw reply instanceof ReplyError ? reply : new Error('a reply has come without a command')
+    if (reply instanceof ReplyError) receive(reply)
+    else receive(undefined, reply)
+  }
+
+  #onPush(message: unknown[]): void {
+    if (message.length !== 1 || message[0] !== 'closing') return
+    this.closing = true
+    throw new Error('the server has closed the connection')
+  }
+
+  #failUnanswered(): void {
+    for (let receive = this.#shift(); receive; receive = this.#shift()) receive(new Error('Connection is closed.'))
+  }
+
+  #shift(): Receive | undefined {
+    const first = this.#first
+    this.#first = first?.next
+    if (!this.#first) this.#last = undefined
+    return first?.receive
+  }
+}
+
+function isReset(error: NodeJS.ErrnoException | null | undefined): boolean {
+  return error?.code === 'ECONNRESET' || error?.code === 'EPIPE'
 }
 
 /**
@@ -113,14 +146,4 @@ function readAfterFailedWrite(socket: net.Socket): void {
   const writev = socket._writev?.bind(socket)
   socket._write = (chunk, encoding, done) => { write(chunk, encoding, ignoreReset(done)) }
   if (writev) socket._writev = (chunks, done) => { writev(chunks, ignoreReset(done)) }
-}
-
-/** ioredis ignores the notice. It reads each chunk first, so the replies before the notice are not lost. */
-function onClosingNotice(socket: net.Socket, noticed: () => void): void {
-  const size = CLOSING_NOTICE.length
-  let tail: Buffer = Buffer.alloc(0)
-  socket.on('data', (data: Buffer) => {
-    tail = data.length >= size ? data : Buffer.concat([tail.subarray(-size), data])
-    if (tail.length >= size && CLOSING_NOTICE.compare(tail, tail.length - size) === 0) noticed()
-  })
 }

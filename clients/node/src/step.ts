@@ -1,7 +1,7 @@
 // One command of a call, and what the process owes the store for it afterwards.
 import { type Accounts, isUnlimited } from './accounts.js'
 import { keepCharge } from './charges.js'
-import type { Command } from './connection.js'
+import type { Command } from './resp.js'
 import type { Decision } from './decision.js'
 import { ErrorReply, lacksCommand, needsReserve, needsReserveError, NoRoom, Rejection, StoreError, Unanswered } from './error.js'
 import type { Waiting } from './kind.js'
@@ -157,13 +157,13 @@ export class Step {
     } else {
       await this.#settleByTicket(store, this.#ticket, costOf, now)
     }
-    await freed
+    if (freed) await freed
   }
 
-  #send(store: Store, command: Command, key: string | Buffer | undefined): Promise<Reply> {
+  #send(store: Store, { command, args }: Command, key: string | Buffer | undefined): Promise<Reply> {
     const { timeoutMs, waiting } = this.#call
-    const args = waiting && this.#items.some(isPolicy) ? [...command.args, 'NOBAN'] : command.args
-    return store.send({ ...command, args, key, timeoutMs, signal: waiting?.signal }) as Promise<Reply>
+    if (waiting && this.#items.some(isPolicy)) args = [...args, 'NOBAN']
+    return store.send({ command, args, key, timeoutMs, signal: waiting?.signal }) as Promise<Reply>
   }
 
   #answered(state: State, decision: Decision): Decision {

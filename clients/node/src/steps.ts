@@ -62,7 +62,8 @@ export class Steps {
 
   async #ask(store: Store, call: Call, items: Item[]): Promise<Outcome> {
     const isCluster = await store.isCluster()
-    const queue = this.#setApart({ items }, call).flatMap(group => (isCluster && !group.rejection ? this.#bySlot(group) : [group]))
+    let queue = this.#setApart({ items }, call)
+    if (isCluster && items.length > 1) queue = queue.flatMap(group => (group.rejection ? [group] : this.#bySlot(group)))
     const steps: Step[] = []
     const passed: Decision[] = []
     for (let group = queue.shift(); group; group = queue.shift()) {

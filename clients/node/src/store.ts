@@ -33,6 +33,8 @@ export class Store {
   readonly #connectTimeoutMs: number
   /** The application's logger may refer to the Limiter, which a Store must not keep alive. */
   readonly #log: WeakRef<Log>
+  /** Is called after each write. It must not refer to the Limiter either. */
+  readonly #onWritten: () => void
   readonly #connections = new Map<string, Connection>()
   /** Those that are no longer used, but still wait for replies. */
   readonly #closing = new Set<Connection>()
@@ -53,12 +55,13 @@ export class Store {
   #paused = false
   #closed = false
 
-  constructor(target: Target, tls: ConnectionOptions | undefined, timeoutMs: number, log: Log) {
+  constructor(target: Target, tls: ConnectionOptions | undefined, timeoutMs: number, log: Log, onWritten: () => void) {
     this.#target = target
     this.#tls = tls ?? (target.tls ? {} : undefined)
     this.#timeoutMs = timeoutMs
     this.#connectTimeoutMs = Math.max(CONNECT_TIMEOUT_MS, timeoutMs)
     this.#log = new WeakRef(log)
+    this.#onWritten = onWritten
     this.#sources = target.addresses
     this.#starting = this.#refresh(false).then(() => {
       this.#starting = undefined
@@ -302,6 +305,7 @@ export class Store {
         username, password, tls: this.#tlsFor(address),
         db: isSentinel ? 0 : target.db, timeoutMs: this.#timeoutMs, connectTimeoutMs: this.#connectTimeoutMs,
         onLost: () => this.#onLost(address),
+        onWritten: this.#onWritten,
         onLogin: rejection => {
           if (rejection) this.login.rejected(rejection)
           else if (!isSentinel) this.login.worked()

@@ -87,7 +87,7 @@ async function start(policyFile: string | URL, options: TestServerOptions, by: '
   // It is apart from the Limiter's connection, which the application may close.
   const connection = new Connection(child.address, {
     username: undefined, password: undefined, tls: undefined, db: 0,
-    timeoutMs: TIMEOUT_MS, connectTimeoutMs: TIMEOUT_MS, onLost: () => undefined, onLogin: () => undefined,
+    timeoutMs: TIMEOUT_MS, connectTimeoutMs: TIMEOUT_MS, onLost: () => undefined, onWritten: () => undefined, onLogin: () => undefined,
   })
   const request: TestServer['send'] = (command, ...args) =>
     connection.send({ command, args: args.map(arg => (typeof arg === 'number' ? `${arg}` : arg)), timeoutMs: TIMEOUT_MS })

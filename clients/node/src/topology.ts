@@ -1,5 +1,6 @@
 // Finds out which server has a key.
 import { StoreError } from './error.js'
+import { bytesOf } from './resp.js'
 import { splitAddress, type Target } from './url.js'
 
 const SLOTS = 16384
@@ -57,12 +58,13 @@ export function announced(address: string, asked: string): string {
 }
 
 export function slotOf(key: string | Buffer): number {
-  const bytes = Buffer.from(key)
+  const bytes = bytesOf(key)
   const open = bytes.indexOf('{')
   const close = bytes.indexOf('}', open + 1)
   let crc = 0 // CRC-16/XMODEM
-  for (const byte of open >= 0 && close > open + 1 ? bytes.subarray(open + 1, close) : bytes) {
-    crc ^= byte << 8
+  const hasTag = open >= 0 && close > open + 1
+  for (let at = hasTag ? open + 1 : 0, end = hasTag ? close : bytes.length; at < end; at++) {
+    crc ^= bytes.charCodeAt(at) << 8
     for (let bit = 0; bit < 8; bit++) crc = ((crc << 1) ^ (crc & 0x8000 ? 0x1021 : 0)) & 0xffff
   }
   return crc % SLOTS

@@ -77,7 +77,8 @@ test('a write that fails does not hide the notice', async t => {
   void server.kill() // or it would go on reading from that socket for a while
   for (let refusals = 0; refusals < 5;) {
     if (cli('PING') !== 0) refusals++
-    link.redis.call('ping').catch(() => {})
+    link.add({ command: 'ping', args: [] }, () => {})
+    link.flush()
   }
   await new Promise(resolve => link.socket.on('close', resolve))
   assert.equal(link.closing, true)

@@ -25,12 +25,12 @@ function useFakeTimers(t, now) {
 /** Returns a server that answers at once, and never once hangs is set. */
 function useFakeServer(t) {
   const server = { hangs: false }
-  const call = command => new Promise(resolve => {
-    if (!server.hangs) resolve(command === 'HELLO' ? ['mode', 'standalone'] : [0, 1, 1, -1, 1000])
-  })
+  const add = ({ command }, receive) => {
+    if (!server.hangs) queueMicrotask(() => receive(undefined, command === 'HELLO' ? ['mode', 'standalone'] : [0, 1, 1, -1, 1000]))
+  }
   replace(t, sockets, 'openLink', (address, login, ready) => {
     if (!server.hangs) setTimeout(ready, 0)
-    return { socket: { writable: true, cork() {}, uncork() {}, destroy() {} }, redis: { call } }
+    return { socket: { writable: true, destroy() {} }, add, flush() {} }
   })
   return server
 }

@@ -29,7 +29,7 @@ class FakeStore {
   async send(request, login) {
     if (this.state.store === 'down') throw new StoreError('ECONNREFUSED', 'down')
     if (this.state.login_error) {
-      const cause = { name: 'ReplyError', message: this.state.login_error, command: { name: 'hello' } }
+      const cause = { name: 'ReplyError', message: this.state.login_error, command: 'hello' }
       if (rejectsLogin(cause)) login.rejected(storeError('fake', cause))
       throw storeError('fake', cause)
     }
