@@ -100,7 +100,7 @@ export class Parser {
   #readValue(data: Buffer, start: number, end: number): number {
     const type: Type = data[start] as number
     const from = start + 1
-    let to = from
+    let to = start
     while (to < end && data[to] !== CR) to++
     if (to - from > MAX_STRING_BYTES) throw invalid('a line is too long')
     let next = to + 2
@@ -196,6 +196,7 @@ function readInteger(data: Buffer, from: number, to: number): number {
     if (digit < 0 || digit > 9) throw invalid('a number has other bytes than digits')
     n = n * 10 + digit
   }
+  if (n > Number.MAX_SAFE_INTEGER) return Number(data.toString('latin1', from, to)) // the sum has rounded more than once
   return isNegative ? 0 - n : n
 }
 

@@ -117,12 +117,18 @@ function publicName(name: string): string {
 const quotedName = memoize(name => JSON.stringify(publicName(name)))
 
 function policyItem(status: Status, now: number): string {
-  if (limitsPlaces(status.rule)) return `${quotedName(status.name)};q=${status.limit};qu="concurrent-requests"`
-  const { count, periodMs, calendar } = parseRule(status.rule), period = calendar?.periodAt(now)
-  const ms = period ? period.end - period.start : periodMs
-  const factor = 1000 / gcd(ms, 1000) // w is whole seconds, so 1 in 1.5 s becomes 2 in 3 s
-  return `${quotedName(status.name)};q=${Math.min(count * factor, MAX_INTEGER)};w=${(ms * factor) / 1000}`
+  const name = quotedName(status.name)
+  if (limitsPlaces(status.rule)) return `${name};q=${status.limit};qu="concurrent-requests"`
+  const { count, calendar } = parseRule(status.rule), period = calendar?.periodAt(now)
+  return name + (period ? rateParameters(count, period.end - period.start) : fixedRateParameters(status.rule))
 }
+
+function rateParameters(count: number, ms: number): string {
+  const factor = 1000 / gcd(ms, 1000) // w is whole seconds, so 1 in 1.5 s becomes 2 in 3 s
+  return `;q=${Math.min(count * factor, MAX_INTEGER)};w=${(ms * factor) / 1000}`
+}
+
+const fixedRateParameters = memoize(rule => rateParameters(parseRule(rule).count, parseRule(rule).periodMs))
 
 function quotaItem(status: Status): string {
   const wait = Math.ceil(untilMoreTokens(status) / 1000)

@@ -48,6 +48,7 @@ export class Link {
   closing = false
   readonly #failed: (cause: unknown) => void
   readonly #parser = new Parser(reply => { this.#onReply(reply) }, message => { this.#onPush(message) })
+  #input: Buffer | undefined
   /** The commands that flush will write, in latin1. */
   #output = ''
   // Those of the unanswered commands. Array.shift would copy a long queue for each reply.
@@ -58,7 +59,7 @@ export class Link {
     this.#failed = failed
     const place = address.startsWith('/') ? { path: address } : splitAddress(address)
     // onread spares each reply a new buffer, and the way through a Readable.
-    const onread = { buffer: Buffer.allocUnsafeSlow(READ_BYTES), callback: this.#onRead }
+    const onread = { buffer: this.#readBuffer, callback: this.#onRead }
     const options = { ...place, ...secure, onread }
     this.socket = secure ? tls.connect(options) : net.connect(options as net.NetConnectOpts)
     readAfterFailedWrite(this.socket)
@@ -95,6 +96,12 @@ export class Link {
     if (output) this.socket.write(output, 'latin1')
   }
 
+  /** Cloudflare's runtime detaches the buffer of each read, which leaves it empty. */
+  readonly #readBuffer = (): Buffer => {
+    if (!this.#input?.length) this.#input = Buffer.allocUnsafeSlow(READ_BYTES)
+    return this.#input
+  }
+
   readonly #onRead = (length: number, chunk: Uint8Array): boolean => {
     try {
       if (!this.socket.destroyed) this.#parser.feed(chunk as Buffer, length)
@@ -113,6 +120,7 @@ export class Link {
     else receive(undefined, reply)
   }
 
+  /** The closing notice ends the link as a fault does, so that nothing after it is parsed. */
   #onPush(message: unknown[]): void {
     if (message.length !== 1 || message[0] !== 'closing') return
     this.closing = true
