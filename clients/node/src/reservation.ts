@@ -114,7 +114,8 @@ class Ledger {
     for (const item of this.#items) costs.set(item, this.#reported.get(item) ?? (hasRun ? item.cost : 0))
     this.#settled = costs
     const steps = this.#outcome.steps.map(step => step.settle(item => costs.get(item) ?? 0))
-    this.#sent = steps.length === 1 ? steps[0] as Promise<void> : Promise.all(steps).then(() => undefined)
+    const [first] = steps
+    this.#sent = first && steps.length === 1 ? first : Promise.all(steps).then(() => undefined)
     this.#owner.ended(this, this.#sent)
     this.#owner.freed(this.#items, this.#outcome.decision)
     return this.#sent

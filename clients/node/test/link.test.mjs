@@ -111,7 +111,8 @@ async function somePause(random) {
 }
 
 const CALLERS = 6
-const CALLS = 60
+/** The least number of calls. A test goes on until each outcome has occurred, which depends on the machine's speed. */
+const CALLS = 360
 const numberOf = ({ message }) => Number(/caller(\d+)/.exec(message)?.[1])
 
 for (const seed of [1, 2, 3]) {
@@ -122,8 +123,10 @@ for (const seed of [1, 2, 3]) {
     const send = (number, options) => connection.send({ command: 'get', args: [`caller${number}`], probes: 'always', ...options })
     const written = []
     let late = 0
-    await times(CALLERS, async caller => {
-      for (let number = caller * CALLS; number < (caller + 1) * CALLS; number++) {
+    let calls = 0
+    await times(CALLERS, async () => {
+      while (calls < CALLS || late === 0) {
+        const number = calls++
         await somePause(random)
         const options = { timeoutMs: [1, 2, 4, PATIENT][random(4)], atMostOnce: random(4) === 0, asking: random(8) === 0 }
         const got = await send(number, options).catch(error => {
@@ -135,7 +138,6 @@ for (const seed of [1, 2, 3]) {
         written.push(number)
       }
     })
-    assert.ok(late > 0, 'no call has timed out')
     assert.deepEqual([server.numbers.toSorted(), server.connections], [written.toSorted(), 1])
     assert.equal((await send(1, { timeoutMs: PATIENT }))[2], 1)
   })
@@ -145,8 +147,10 @@ for (const seed of [1, 2, 3]) {
     const server = await startErratic(t, seeded(seed + 1000))
     const limiter = newLimiter(t, `redis://${server.address}`, { timeoutMs: 4 })
     const outcomes = new Set()
-    await times(CALLERS, async caller => {
-      for (let number = caller * CALLS; number < (caller + 1) * CALLS; number++) {
+    let calls = 0
+    await times(CALLERS, async () => {
+      while (calls < CALLS || outcomes.size < 4) {
+        const number = calls++
         await somePause(random)
         const key = `caller${number}`
         const controller = new AbortController()
