@@ -87,7 +87,7 @@ func TestSettleWhileTheStoreIsAway(t *testing.T) {
 		f.stop(fakeAddr)
 		byLocal := l.Allow(t.Context(), daily)
 		byNobody := l.Allow(t.Context(), failing(hourly, FailOpen))
-		admitted(l, 14, ample) // all senders are blocked now
+		admitted(l, 14, ample) // no further batch can be in flight
 		settle(t, l, byLocal, "quota", 10)
 		settle(t, l, byNobody, "api", 5)
 		if l.Settle(t.Context(), byStore, "quota", 21) == nil {

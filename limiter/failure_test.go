@@ -129,7 +129,7 @@ func TestCallsThatTimedOutUnsentAreNotSent(t *testing.T) {
 		callFor(l, 2*time.Second, short)
 		f.resume()
 		synctest.Wait()
-		if used := f.used(short); used != 16 { // a batch of one from each sender
+		if used := f.used(short); used != 16 { // as many batches as can be in flight
 			t.Errorf("%d calls were charged, want 16", used)
 		}
 	})

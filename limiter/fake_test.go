@@ -23,6 +23,7 @@ import (
 	"github.com/cellserver/cellserver/internal/slot"
 	"github.com/cellserver/cellserver/internal/testutil/respclient"
 	"github.com/cellserver/cellserver/keyspace"
+	"github.com/cellserver/cellserver/limiter/internal/testpipe"
 )
 
 // A fakeStore is the server's engine behind in-memory connections, so that tests can run on the
@@ -160,7 +161,7 @@ func (f *fakeStore) dial(addr string) (net.Conn, error) {
 	if f.down || addr == f.gone {
 		return nil, errors.New("connection refused")
 	}
-	client, server := net.Pipe()
+	client, server := testpipe.New(1 << 20)
 	f.dials++
 	if f.dialed != nil {
 		f.dialed(addr)

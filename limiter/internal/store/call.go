@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/slot"
@@ -70,24 +69,36 @@ type Call struct {
 	node       *node
 	report     func(error) // to the node's breaker
 	asking     bool
-	abandoned  bool // a sender may still use the call, so it cannot be reused
+	abandoned  bool // its connection may still use the call, so it cannot be reused
 	unanswered bool
 	errorReply bool // the last master that got the command has answered with an error
-	inFlight   bool // Wait has given up, and a sender will still finish the call
+	inFlight   bool // Wait has given up, and the connection will still finish the call
 	lost       bool // it was written to a connection that then closed, and has been queued again
 	attempts   int  // that have failed
 	timer      *time.Timer
 	refusal    error // why the call was not queued
 
-	taken  atomic.Bool   // by a sender to write it, or by Wait to drop it
-	done   chan struct{} // gets a value once reply and err are set
-	reply  []int64
-	limits []PolicyLimit
-	err    error
+	internal bool // it is about the store itself, and no caller's
+	integers []int64
+	limits   []PolicyLimit
 
-	sendDelay    time.Duration // for which the process kept it queued; guarded by the node's lock
-	disconnected bool          // err is a failure of the connection
-	unwritten    bool          // err is a failure of the connection that came before any write, or after the closing notice
+	// These are guarded by the lock of conn, until the caller has received from done.
+	conn       *conn
+	stage      stage
+	skipsReply bool // the next reply is to ASKING
+	endsBatch  bool
+	writtenAt  time.Time
+	sendDelay  time.Duration // for which the process kept it queued
+	done       chan struct{} // gets a value when the stage becomes finished
+	reply      []byte
+	err        error // why the connection has ended without a reply
+	unwritten  bool  // that was before the command was written, or after the closing notice
+}
+
+// finish wakes the caller, and ends the connection's use of the call.
+func (c *Call) finish(err error, unwritten bool) {
+	c.stage, c.err, c.unwritten = finished, err, unwritten
+	c.done <- struct{}{}
 }
 
 // NewCall returns a Call whose Args begin with words.
@@ -105,13 +116,13 @@ func (c *Call) Release() {
 	if !c.abandoned {
 		clear(c.Args)
 		c.Args, c.Keep, c.Admission, c.Optional = c.Args[:0], false, AsProbe, false
-		c.Policy, c.asking, c.unanswered, c.node = false, false, false, nil
+		c.Policy, c.asking, c.unanswered, c.node, c.conn = false, false, false, nil, nil
 		c.Triples, c.errorReply, c.lost, c.attempts = 0, false, false, 0
 		c.client.calls.Put(c)
 	}
 }
 
-// Start queues the command for its master. It does not block.
+// Start writes the command to its master, or queues it. It does not block, and Wait must follow.
 func (c *Call) Start() {
 	routes := c.client.routes.Load()
 	if routes.err != nil {
@@ -128,7 +139,6 @@ func (c *Call) startAt(n *node) {
 	if c.report, c.refusal = n.admit(c.Admission); c.refusal != nil {
 		return
 	}
-	c.taken.Store(false)
 	if c.refusal = n.enqueue(c); c.refusal != nil {
 		c.report(c.refusal)
 	}
@@ -170,18 +180,20 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 		if err := c.await(ctx, deadline, latest); err != nil {
 			return nil, err
 		}
-		if c.err == nil {
-			c.succeed()
-			return c.reply, nil
-		}
-		if former := c.node; c.disconnected && c.resend(ctx, deadline) {
+		failure := c.err
+		if failure == nil {
+			if failure = c.decode(); failure == nil {
+				c.succeed()
+				return c.integers, nil
+			}
+		} else if former := c.node; c.resend(ctx, deadline) {
 			if c.node != former {
 				deadline = c.renewed(ctx, deadline, latest)
 			}
 			continue
 		}
-		err := errorAt(c.node.addr, c.err)
-		reply, isReply := c.err.(ReplyError)
+		err := errorAt(c.node.addr, failure)
+		reply, isReply := failure.(ReplyError)
 		c.unanswered, c.errorReply = !isReply && !c.unwritten, isReply
 		if (c.Triples > 0 || c.Args[0] == "CL.PSCHEDULE") && forbidden(err) {
 			c.report(nil)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"hash/maphash"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -42,6 +43,7 @@ type Client struct {
 	options  Options
 	routes   atomic.Pointer[routes]
 	calls    sync.Pool // of *Call; not global, as channels cannot pass between synctest bubbles
+	names    nameCache
 	health   *health
 	login    login
 	refresh  chan struct{}                 // asks for a new slot map
@@ -82,6 +84,7 @@ func Open(options Options) *Client {
 		stop:    make(chan struct{}),
 		nodes:   map[string]*node{},
 	}
+	c.names.seed = maphash.MakeSeed()
 	c.nextRead.Store(new(make(chan struct{})))
 	timeout := time.NewTimer(options.StartTimeout)
 	defer timeout.Stop()

@@ -1,92 +1,155 @@
 package store
 
 import (
+	"cmp"
 	"context"
-	"crypto/tls"
 	"net"
+	"regexp"
+	"strconv"
 	"time"
-
-	"github.com/redis/rueidis"
 )
 
-const (
-	bufferBytes = 64 << 10 // for reading and for writing; a full batch nearly fits
+// keepAlive is how often the system looks whether an idle connection still leads anywhere.
+const keepAlive = time.Second
 
-	// keepAlive is how often rueidis looks whether a connection still answers.
-	keepAlive = time.Second
-)
+// lacksHello matches the reply of Redis 5, and of some proxies, to HELLO.
+var lacksHello = regexp.MustCompile(`unknown command .?(HELLO|hello)`)
 
-// connect returns a connection to the server at addr. Once made, it connects again by itself whenever
-// it is used after a failure. Its sockets join the set.
-func (c *Client) connect(addr string, sockets *socketSet) (rueidis.Client, error) {
-	return c.connectTo(func() (string, error) { return addr, nil }, sockets)
+// A greeting is what a connection tells its server first.
+type greeting struct {
+	username, password string
+	name               string
+	db                 int
 }
 
-// connectTo is connect for a server that may move: find is asked before each attempt.
-func (c *Client) connectTo(find func() (addr string, err error), sockets *socketSet) (rueidis.Client, error) {
-	option := c.clientOption(find, sockets)
-	option.Username, option.Password, option.SelectDB = c.options.Username, c.options.Password, c.options.DB
-	option.ClientName = clientName
-	conn, err := c.newConnection(option)
+// connect returns a connection to the server at addr, which is for questions about the store.
+func (c *Client) connect(addr string) (*conn, error) {
+	conn := c.newConn(newPeer())
+	return conn, conn.openToServer(addr)
+}
+
+func (c *Client) connectToSentinel(addr string) (*conn, error) {
+	conn := c.newConn(newPeer())
+	return conn, conn.open(addr, greeting{username: c.options.SentinelUsername, password: c.options.SentinelPassword})
+}
+
+func (c *conn) openToServer(addr string) error {
+	o := &c.client.options
+	err := c.open(addr, greeting{o.Username, o.Password, clientName, o.DB})
 	if err == nil {
-		c.login.worked.Store(true)
+		c.client.login.worked.Store(true)
 	}
-	return conn, err
+	return err
 }
 
-func (c *Client) connectToSentinel(addr string) (rueidis.Client, error) {
-	option := c.clientOption(func() (string, error) { return addr, nil }, new(socketSet))
-	option.Username, option.Password = c.options.SentinelUsername, c.options.SentinelPassword
-	return c.newConnection(option)
-}
-
-func (c *Client) clientOption(find func() (string, error), sockets *socketSet) rueidis.ClientOption {
-	dial := func(ctx context.Context, _ string, dialer *net.Dialer, _ *tls.Config) (net.Conn, error) {
-		addr, err := find()
-		if err != nil {
-			return nil, err
-		}
-		conn, err := c.dial(ctx, addr, dialer)
-		if err != nil {
-			sockets.hungUp.Store(nil)
-			sockets.lost.Store(true)
-			return nil, err
-		}
-		return sockets.add(conn, addr), nil
-	}
-	return rueidis.ClientOption{
-		InitAddress:         []string{"unused"}, // dial has the address
-		ForceSingleClient:   true,
-		Dialer:              net.Dialer{Timeout: c.options.ConnectTimeout, KeepAlive: keepAlive},
-		DialCtxFn:           dial,
-		ConnWriteTimeout:    c.options.DeadTimeout,
-		ClientSetInfo:       rueidis.DisableClientSetInfo,
-		DisableCache:        true,
-		DisableRetry:        true,
-		AlwaysPipelining:    true, // otherwise a context's deadline closes the connection
-		PipelineMultiplex:   -1,   // one connection
-		RingScaleEachConn:   6,    // a batch takes one place in the ring, so it never fills
-		ReadBufferEachConn:  bufferBytes,
-		WriteBufferEachConn: bufferBytes,
-	}
-}
-
-func (c *Client) newConnection(option rueidis.ClientOption) (rueidis.Client, error) {
-	conn, err := rueidis.NewClient(option)
+// open dials and greets a server, each within ConnectTimeout. After an error the conn is closed.
+func (c *conn) open(addr string, g greeting) error {
+	s, stream, err := c.dial(addr)
 	if err != nil {
-		if conn != nil {
-			conn.Close()
-		}
-		c.login.noteFailure(err)
-		return nil, err
+		c.peer.noteRefusal()
+		c.fail(err)
+		return err
 	}
-	return conn, nil
+	c.addr.Store(&addr)
+	stop := context.AfterFunc(c.lifetime, func() { stream.Close() })
+	err = c.greet(stream, g)
+	if stop(); err == nil {
+		err = c.begin(s, stream)
+	}
+	if err != nil {
+		stream.Close()
+		c.client.login.noteFailure(err)
+		c.fail(err)
+	}
+	return err
 }
 
-func (c *Client) dial(ctx context.Context, addr string, dialer *net.Dialer) (net.Conn, error) {
-	o := &c.options
-	if o.Dial != nil {
-		return o.Dial(addr)
+func (c *conn) dial(addr string) (s *socket, stream net.Conn, err error) {
+	o := &c.client.options
+	dialer := net.Dialer{KeepAlive: keepAlive}
+	stream, err = o.Target.DialOver(c.lifetime, o.ConnectTimeout, addr, o.TLSConfig, func(ctx context.Context) (conn net.Conn, err error) {
+		if o.Dial != nil {
+			conn, err = o.Dial(addr)
+		} else {
+			conn, err = dialer.DialContext(ctx, o.Network, addr)
+		}
+		if err != nil {
+			return nil, err
+		}
+		s = newSocket(conn)
+		return s, nil
+	})
+	return s, stream, err
+}
+
+// greet logs in, names the connection and selects the database. HELLO needs no permission, so it comes first.
+func (c *conn) greet(stream net.Conn, g greeting) error {
+	start := time.Now()
+	_ = stream.SetReadDeadline(start.Add(c.client.options.ConnectTimeout)) // the read fails too
+
+	hello := []string{"HELLO", "3"}
+	var inPlaceOfHello, selectDB [][]string
+	if g.username != "" || g.password != "" {
+		hello = append(hello, "AUTH", cmp.Or(g.username, "default"), g.password)
+		inPlaceOfHello = [][]string{{"AUTH", g.username, g.password}}
+		if g.username == "" {
+			inPlaceOfHello = [][]string{{"AUTH", g.password}}
+		}
 	}
-	return o.Target.Dial(ctx, dialer, addr, o.TLSConfig)
+	if g.name != "" {
+		hello = append(hello, "SETNAME", g.name)
+		inPlaceOfHello = append(inPlaceOfHello, []string{"CLIENT", "SETNAME", g.name})
+	}
+	if g.db != 0 {
+		selectDB = [][]string{{"SELECT", strconv.Itoa(g.db)}}
+	}
+
+	send(stream, append([][]string{hello}, selectDB...))
+	server, err := c.receive(stream)
+	refusal, isRefused := err.(ReplyError)
+	if err == nil || isRefused {
+		c.peer.noteRoundTrip(time.Since(start))
+	}
+	if err != nil && !lacksHello.MatchString(string(refusal)) {
+		return err
+	}
+	err = c.receiveAll(stream, len(selectDB))
+	if _, isRefused := err.(ReplyError); server.field("proto").integer >= 3 || err != nil && !isRefused {
+		return err
+	}
+	commands := append(inPlaceOfHello, selectDB...)
+	send(stream, commands)
+	return c.receiveAll(stream, len(commands))
+}
+
+func send(stream net.Conn, commands [][]string) {
+	var output []byte
+	for _, words := range commands {
+		output = appendCommand(output, words...)
+	}
+	_, _ = stream.Write(output) // the next read meets any failure
+}
+
+// receive waits for a reply of the handshake.
+func (c *conn) receive(stream net.Conn) (value, error) {
+	for readErr := error(nil); ; {
+		switch reply, err := c.input.next(); {
+		case err != nil:
+			return value{}, err
+		case reply == nil && readErr != nil:
+			return value{}, readErr
+		case reply == nil:
+			readErr = c.input.fill(stream)
+		case reply[0] != '>':
+			return valueOf(reply)
+		}
+	}
+}
+
+// receiveAll waits for so many replies, and stops at the first error.
+func (c *conn) receiveAll(stream net.Conn, count int) (err error) {
+	for ; count > 0 && err == nil; count-- {
+		_, err = c.receive(stream)
+	}
+	return err
 }

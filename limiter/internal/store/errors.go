@@ -13,6 +13,8 @@ var (
 	errNoReply   = errors.New("no reply within the timeout")
 	errQueueFull = errors.New("too many commands are pending")
 	errClosed    = errors.New("the connection is closed")
+	errDead      = errors.New("the connection has stopped answering")
+	errUnasked   = errors.New("the server has sent a reply to no command")
 	errReply     = errors.New("unexpected reply")
 )
 
@@ -40,8 +42,8 @@ func (e ReplyError) isFailure() bool {
 	return true
 }
 
-// translate turns an error of rueidis into one of ours. The original is not wrapped: a timeout in
-// dialing must not be taken for the end of the caller's context.
+// translate keeps only the text of a connection's error. A timeout in dialing must not be taken for the end
+// of the caller's context, nor the refusal of a handshake for the reply to a call.
 func translate(err error) error { return errors.New(err.Error()) }
 
 // errorAt names the master in an error.

@@ -4,16 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 	"sync/atomic"
-
-	"github.com/redis/rueidis"
 )
 
 // ErrLogin is wrapped by Client.LoginError.
 var ErrLogin = errors.New("limiter: the store rejects the login in the URL")
 
-// loginRejection matches the replies to a handshake that are about its user, password or database, as
-// rueidis gives them: without "ERR". Others, as for too many clients, can pass without anybody's help.
+// loginRejection matches the replies to a handshake that are about its user, password or database,
+// without "ERR". Others, as for too many clients, can pass without anybody's help.
 var loginRejection = regexp.MustCompile(`^(WRONGPASS|NOAUTH|NOPERM|DENIED|AUTH|SELECT|DB index) `)
 
 // A login tells a mistake in the URL from an outage. Once a master has accepted the login, a rejection is
@@ -27,11 +26,12 @@ type login struct {
 
 // noteFailure is given the error of each attempt to connect to a server or a Sentinel.
 func (l *login) noteFailure(err error) {
-	reply, isReply := rueidis.IsRedisErr(err)
-	if !isReply || l.worked.Load() || !loginRejection.MatchString(reply.Error()) {
+	reply, _ := err.(ReplyError)
+	text := strings.TrimPrefix(string(reply), "ERR ")
+	if l.worked.Load() || !loginRejection.MatchString(text) {
 		return
 	}
-	cause := fmt.Errorf("%w: %s", ErrLogin, reply.Error())
+	cause := fmt.Errorf("%w: %s", ErrLogin, text)
 	if l.rejection.Swap(&cause) == nil {
 		l.rejected(cause)
 	}

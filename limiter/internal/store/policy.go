@@ -2,21 +2,24 @@ package store
 
 import (
 	"errors"
+	"hash/maphash"
 	"strings"
-
-	"github.com/redis/rueidis"
+	"sync/atomic"
 )
 
 // PolicyIntegers is the number of integers that Wait returns for a Call with Policy: the status, the
 // index of the decisive limit, and the wait in milliseconds.
 const PolicyIntegers = 3
 
+// limitElements is the length of a limit in a reply, without the index of its triple.
+const limitElements = 12
+
 // A PolicyLimit is one limit in the reply to CL.CHECK or one of its kin.
 type PolicyLimit struct {
-	Policy, Name, Rule, Fail string
-	Shadow                   bool
-	Figures                  [5]int64 // as from CL.PTHROTTLE
-	Assigned                 bool     // it comes from the identity's own assignments
+	*LimitNames
+	Shadow   bool
+	Figures  [5]int64 // as from CL.PTHROTTLE
+	Assigned bool     // it comes from the identity's own assignments
 
 	// BanMillis is the length of the ban that this limit has just started, or 0. It is -1 in a
 	// reply to triples for a blocked caller.
@@ -26,78 +29,74 @@ type PolicyLimit struct {
 	Triple int
 }
 
+// LimitNames are the texts of a PolicyLimit. Replies share them, so they must not be changed.
+type LimitNames struct {
+	Policy, Name, Rule, Fail string
+
+	encoded string // as in a reply
+}
+
 // IsZero reports whether the count is 0. Rule then has a count of 1, which every client can read.
 func (l *PolicyLimit) IsZero() bool { return l.Figures[1] == 0 }
 
 // Limits returns the limits in the reply to a Call with Policy, once Wait has succeeded.
 func (c *Call) Limits() []PolicyLimit { return c.limits }
 
-// readPolicyReply ignores elements that a later server adds to the reply or to a limit.
-func (c *Call) readPolicyReply(message *rueidis.RedisMessage) error {
-	reply := elementsOf(message)
+// decodePolicyReply ignores elements that a later server adds to the reply or to a limit.
+func (c *Call) decodePolicyReply(d *decoder) error {
+	d.list(PolicyIntegers + 1)
 	for range PolicyIntegers {
-		c.reply = append(c.reply, reply.integer())
+		c.integers = append(c.integers, d.integer())
 	}
-	limits := elementsOf(reply.next())
-	for len(limits.rest) > 0 {
-		e := elementsOf(limits.next())
-		limit := PolicyLimit{Policy: e.text(), Name: e.text(), Rule: e.text(), Fail: e.text(), Shadow: e.integer() != 0}
+	known := int64(limitElements)
+	if c.Triples > 0 {
+		known++
+	}
+	for count := d.list(0); count > 0 && !d.faulty; count-- {
+		unknown := d.list(known)
+		limit := PolicyLimit{LimitNames: c.client.names.decode(d), Shadow: d.integer() != 0, Triple: -1}
 		for i := range limit.Figures {
-			limit.Figures[i] = e.integer()
+			limit.Figures[i] = d.integer()
 		}
-		limit.Assigned, limit.BanMillis = e.integer() != 0, e.integer()
-		if limit.Triple = -1; c.Triples > 0 {
-			limit.Triple = int(e.integer())
+		limit.Assigned, limit.BanMillis = d.integer() != 0, d.integer()
+		if c.Triples > 0 {
+			limit.Triple = int(d.integer())
 		}
-		if e.faulty {
-			return errReply
-		}
+		d.skip(unknown)
 		c.limits = append(c.limits, limit)
 	}
-	if reply.faulty || limits.faulty {
+	if d.faulty {
 		return errReply
 	}
 	return nil
 }
 
-// elements reads an array from its start. An element that is missing, or of another type, reads as
-// zero and makes it faulty.
-type elements struct {
-	rest   []rueidis.RedisMessage
-	faulty bool
+// A nameCache has the LimitNames of recent replies, by their hash. A collision only costs an allocation.
+type nameCache struct {
+	seed    maphash.Seed
+	entries [1024]atomic.Pointer[LimitNames]
 }
 
-func elementsOf(message *rueidis.RedisMessage) elements {
-	if message == nil {
-		return elements{faulty: true}
-	}
-	rest, err := message.ToArray()
-	return elements{rest, err != nil}
-}
+// maxCachedNameBytes is more than the texts of any limit in a policy file.
+const maxCachedNameBytes = 1024
 
-func (e *elements) next() (message *rueidis.RedisMessage) {
-	if len(e.rest) > 0 {
-		message, e.rest = &e.rest[0], e.rest[1:]
+func (c *nameCache) decode(d *decoder) *LimitNames {
+	var texts [4][]byte
+	encoded := d.rest
+	for i := range texts {
+		d.expect(textKind)
+		texts[i] = d.text
 	}
-	return message
-}
-
-func (e *elements) integer() (n int64) {
-	if message := e.next(); message != nil && message.IsInt64() {
-		n, _ = message.ToInt64()
-	} else {
-		e.faulty = true
+	encoded = encoded[:len(encoded)-len(d.rest)]
+	entry := &c.entries[maphash.Bytes(c.seed, encoded)%uint64(len(c.entries))]
+	if names := entry.Load(); names != nil && names.encoded == string(encoded) {
+		return names
 	}
-	return n
-}
-
-func (e *elements) text() (text string) {
-	if message := e.next(); message != nil && message.IsString() {
-		text, _ = message.ToString()
-	} else {
-		e.faulty = true
+	names := &LimitNames{string(texts[0]), string(texts[1]), string(texts[2]), string(texts[3]), string(encoded)}
+	if len(encoded) <= maxCachedNameBytes {
+		entry.Store(names)
 	}
-	return text
+	return names
 }
 
 const (

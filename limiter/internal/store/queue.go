@@ -1,158 +1,189 @@
 package store
 
 import (
-	"runtime"
+	"slices"
 	"time"
-
-	"github.com/redis/rueidis"
 )
+
+// This file writes calls. A call is written at once, by its own goroutine, if nothing is in flight. Otherwise it
+// joins a batch, which collects calls until all before it are answered, but for no more than collectTime. So
+// batches are deep on a fast network, and on a slow one no call has to wait for two round trips.
 
 const (
-	// senders is the number of batches that can be in flight on a connection. A batch collects calls
-	// until the one before it is answered, but for no more than collectTime. So batches are
-	// deep on a fast network, and on a slow one no call has to wait for two round trips.
-	senders  = 16
-	maxBatch = 512 // commands
-
-	// defaultMaxPending is the bound for a master that does not keep up, if Options.MaxPending is 0.
-	defaultMaxPending = 10_000
-
-	// stalledAfter is how long a master may answer nothing before it no longer counts as keeping up,
-	// however long the calls' timeouts are.
-	stalledAfter = time.Second
+	maxBatches = 16  // in flight; a silent server gets no more, so later calls can still be dropped
+	maxBatch   = 512 // commands
 )
 
-func (n *node) enqueue(call *Call) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.down != nil {
-		return n.down
-	}
-	if n.fullLocked() {
-		return errorAt(n.addr, errQueueFull)
-	}
-	n.pending++
-	n.queue = append(n.queue, call)
-	if !n.collecting {
-		n.collecting, n.queuedSince = true, time.Now()
-		n.wake <- struct{}{}
-	}
-	return nil
-}
+// A stage is how far a call has got on its connection.
+type stage uint8
 
-// fullLocked reports whether a further call must be refused. By default, a burst of any size may wait
-// for a master that keeps up, since failure modes would allow calls that the master refuses. The
-// bound is for calls that stay in the queue after their callers have left.
-func (n *node) fullLocked() bool {
-	if bound := n.client.options.MaxPending; bound > 0 {
-		return n.pending >= bound
-	}
-	return n.pending >= defaultMaxPending && (n.breaker.open.Load() || n.silentForLocked(stalledAfter))
-}
+const (
+	queued  stage = iota
+	dropped       // its caller has left before it was written
+	written
+	finished
+)
 
-// send writes batches until the node is closed and its queue is empty.
-func (n *node) send() {
-	var b batch
-	timer := time.NewTimer(0)
-	for {
-		select {
-		case <-n.wake:
-		case <-n.stop:
-			select {
-			case <-n.wake:
-			default:
-				return
-			}
-		}
-		if n.busy() {
-			timer.Reset(n.collectTime())
-			select {
-			case <-n.idle:
-			case <-timer.C:
-			}
-			timer.Stop()
-		}
-		// The scheduler runs a woken goroutine next, ahead of the callers that are about to add to
-		// the queue. Yielding lets them go first, and costs a lone caller next to nothing.
-		runtime.Gosched()
-		conn, taken := n.collect(&b)
-		n.answered(taken, b.send(conn, &n.sockets))
-		b.finish()
+// submit queues a call, unless isFull objects to the number that are pending. It does not block.
+func (c *conn) submit(call *Call, isFull func(pending int) bool) (accepted bool) {
+	c.mu.Lock()
+	if !call.internal && isFull(c.pending) {
+		c.mu.Unlock()
+		return false
 	}
-}
-
-// collectTime spreads the senders over the least timeout, or over a round trip if that is longer.
-func (n *node) collectTime() time.Duration {
-	o := &n.client.options
-	return max(o.LeastTimeout, min(time.Duration(n.sockets.roundTrip.Load()), o.LongTimeout)) / senders
-}
-
-// busy reports whether the queue should wait for a batch in flight. If so, idle will get a value.
-func (n *node) busy() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	select {
-	case <-n.idle:
-	default:
+	call.conn, call.stage, call.sendDelay, call.writtenAt = c, queued, 0, time.Time{}
+	if c.is(connClosed) {
+		call.finish(c.err, true)
+		c.mu.Unlock()
+		return true
 	}
-	return n.inFlight > 0 && len(n.queue) < maxBatch
-}
-
-func (n *node) answered(taken int, replied bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if replied {
-		n.silentSince = time.Time{}
-	}
-	if n.inFlight == senders { // until now, the queue has waited for the master
-		n.queuedSince = time.Now()
-	}
-	n.pending -= taken
-	if n.inFlight--; n.inFlight == 0 {
-		select {
-		case n.idle <- struct{}{}:
-		default:
+	c.queue = append(c.queue, call)
+	if !call.internal {
+		if c.pending++; c.is(connConnecting) {
+			c.peer.noteCall(time.Now())
 		}
 	}
+	if len(c.queue) == 1 && c.batches > 0 {
+		c.startCollectingLocked()
+	}
+	c.checkAndWriteAndUnlock()
+	return true
 }
 
-// collect moves calls from the queue to the batch, and returns how many left the queue. The batch
-// may get fewer: calls whose callers have given up are dropped.
-func (n *node) collect(b *batch) (conn rueidis.Client, taken int) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+func (c *conn) startCollectingLocked() {
+	c.queuedSince = time.Now()
+	if c.collectTimer != nil {
+		c.collectTimer.Reset(c.collectTime())
+		return
+	}
+	c.collectTimer = time.AfterFunc(c.collectTime(), func() {
+		c.mu.Lock()
+		c.collected = len(c.queue) > 0
+		c.checkAndWriteAndUnlock()
+	})
+}
+
+// collectTime spreads maxBatches over the least timeout, or over a round trip if that is longer.
+func (c *conn) collectTime() time.Duration {
+	o := &c.client.options
+	return max(o.LeastTimeout, min(time.Duration(c.peer.roundTrip.Load()), o.LongTimeout)) / maxBatches
+}
+
+// hasRoomLocked reports whether nothing but this process keeps a further batch from being written.
+func (c *conn) hasRoomLocked() bool { return c.is(connOpen) && c.batches < maxBatches }
+
+func (c *conn) isBatchDueLocked() bool {
+	isComplete := c.batches == 0 || c.collected || len(c.queue) >= maxBatch
+	return len(c.queue) > 0 && isComplete && c.hasRoomLocked()
+}
+
+// checkAndWriteAndUnlock is writeAndUnlock for a goroutine that has not just read. It writes nothing to a
+// connection that the server has closed, since those commands would count as possibly run.
+func (c *conn) checkAndWriteAndUnlock() {
+	switch {
+	case !c.isBatchDueLocked():
+	case !c.reading:
+		c.pollLocked()
+	case c.socket.hasEnded(): // the reader has not run yet, as after a freeze
+		c.mu.Unlock()
+		return
+	}
+	c.writeAndUnlock()
+}
+
+// writeAndUnlock writes the batches that are due. It releases mu before the system call.
+func (c *conn) writeAndUnlock() {
+	if !c.isBatchDueLocked() {
+		c.mu.Unlock()
+		return
+	}
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	for c.isBatchDueLocked() {
+		c.takeBatchLocked()
+	}
+	c.mu.Unlock()
+	if len(c.output) > 0 {
+		_, _ = c.stream.Write(c.output) // the reader meets any failure
+	}
+	if c.output = c.output[:0]; cap(c.output) > 2*bufferBytes {
+		c.output = nil
+	}
+}
+
+// takeBatchLocked moves calls from the queue to inFlight, and their commands to output.
+func (c *conn) takeBatchLocked() {
 	now := time.Now()
-	delay := now.Sub(n.queuedSince) - n.collectTime()
-	if delay <= timerSlack {
-		delay = 0
-	}
-	for ; taken < len(n.queue) && len(b.calls) < maxBatch; taken++ {
-		if call := n.queue[taken]; call.taken.CompareAndSwap(false, true) {
-			call.sendDelay, b.calls = delay, append(b.calls, call)
+	var delay time.Duration
+	if !c.queuedSince.IsZero() {
+		if late := now.Sub(c.queuedSince) - c.collectTime(); late > timerSlack {
+			delay = late
 		}
 	}
-	if len(b.calls) > 0 && n.silentSince.IsZero() {
-		n.silentSince = now
+	var last *Call
+	taken := 0
+	for size := 0; taken < len(c.queue) && size < maxBatch; taken++ {
+		call := c.queue[taken]
+		if call.stage == dropped {
+			if !call.internal {
+				c.pending--
+			}
+			continue
+		}
+		if call.asking {
+			c.output = appendCommand(c.output, "ASKING")
+		}
+		c.output = appendCommand(c.output, call.Args...)
+		call.stage, call.writtenAt, call.sendDelay = written, now, delay
+		call.skipsReply, call.endsBatch = call.asking, false
+		if !call.internal && (last == nil || last.internal) {
+			c.peer.noteCall(now)
+		}
+		c.inFlight.push(call)
+		last, size = call, size+1
 	}
-	n.inFlight++
-	left := copy(n.queue, n.queue[taken:])
-	clear(n.queue[left:])
-	n.queue = n.queue[:left]
-	if n.collecting = left > 0; n.collecting {
-		n.wake <- struct{}{}
+	if last != nil {
+		last.endsBatch = true
+		c.batches++
 	}
-	return n.conn, taken
+	c.emptyQueueLocked(taken)
 }
 
-// isSilent reports whether the master has answered no call for LongTimeout.
-func (n *node) isSilent() bool { return n.silentFor(n.client.options.LongTimeout) }
-
-func (n *node) silentFor(d time.Duration) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.silentForLocked(d)
+// emptyQueueLocked removes so many calls from the front of the queue.
+func (c *conn) emptyQueueLocked(count int) {
+	c.queue = slices.Delete(c.queue, 0, count)
+	if len(c.queue) == 0 && !c.queuedSince.IsZero() {
+		c.collected, c.queuedSince = false, time.Time{}
+		if c.collectTimer != nil {
+			c.collectTimer.Stop()
+		}
+	}
 }
 
-func (n *node) silentForLocked(d time.Duration) bool {
-	return !n.silentSince.IsZero() && time.Since(n.silentSince) >= d
+// abandon is for a caller who stops waiting. It drops the call if it is still queued, unless it has Keep, and
+// returns the stage that the call is then in.
+func (c *conn) abandon(call *Call) stage {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case call.stage == finished:
+		<-call.done
+	case call.stage == queued && !call.Keep:
+		call.stage = dropped
+	}
+	return call.stage
+}
+
+// A progress is how a call that is overdue stands.
+type progress struct {
+	unsent    bool          // it is queued although it could be written
+	sendDelay time.Duration // by which the process was late in writing it
+	writtenAt time.Time
+	pending   int // calls on its connection
+}
+
+func (c *conn) progressOf(call *Call) progress {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return progress{call.stage == queued && c.hasRoomLocked(), call.sendDelay, call.writtenAt, c.pending}
 }

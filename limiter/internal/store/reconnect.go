@@ -31,9 +31,8 @@ func (c *Call) resend(ctx context.Context, deadline time.Time) (queued bool) {
 		return false
 	}
 	c.lost = c.lost || !c.unwritten
-	hungUp := n.sockets.hungUp.Load()
+	hungUp := n.peer.hungUp.Load()
 	if hungUp != nil && time.Since(*hungUp) <= max(n.client.options.LongTimeout, maxExtension) && !c.hasNewMaster() {
-		c.taken.Store(false)
 		if n.enqueue(c) == nil {
 			return true
 		}
@@ -69,7 +68,7 @@ func (c *Call) awaitNewMaster(ctx context.Context, deadline time.Time) bool {
 // reconnectingUntil returns the time before which no call times out, because the master is new or has
 // closed a connection, and the next one is being made or is new. It may be in the past.
 func (n *node) reconnectingUntil() time.Time {
-	return cmp.Or(n.sockets.hungUp.Load(), &n.promotedAt).Add(n.client.options.LongTimeout)
+	return cmp.Or(n.peer.hungUp.Load(), &n.promotedAt).Add(n.client.options.LongTimeout)
 }
 
 // halfwayTo returns how far a deadline may move within ctx. A call whose context ends is refused, whatever

@@ -2,20 +2,15 @@ package store
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/redis/rueidis"
 )
 
-// This file finds the master through Sentinels, by Redis's guidelines for their clients. rueidis
-// departs from those: it asks the Sentinels that it has heard of before the one that answered, waits
-// out a silent one, and connects to a master again without asking whether it still is one.
+// This file finds the master through Sentinels, by Redis's guidelines for their clients.
 
 const (
 	// A Sentinel is asked every sentinelPoll, since an old master may go on answering. If it has not
@@ -86,7 +81,7 @@ func (s *sentinels) askAny(addrs []string) (sentinel, master string, err error) 
 		if err != nil {
 			return answer{}, fmt.Errorf("%s: %w", addr, err)
 		}
-		defer c.running.Go(conn.Close)
+		defer conn.close()
 		master, err := s.ask(conn, addr, c.options.ConnectTimeout)
 		if err != nil {
 			return answer{}, fmt.Errorf("%s: %w", addr, err)
@@ -101,23 +96,20 @@ func (s *sentinels) askAny(addrs []string) (sentinel, master string, err error) 
 	}
 	// A Sentinel's answer explains more than another's absence.
 	telling := slices.IndexFunc(errs, func(err error) bool {
-		_, isReply := errors.AsType[*rueidis.RedisError](err)
+		_, isReply := errors.AsType[ReplyError](err)
 		return isReply || errors.Is(err, errUnknownMasterSet)
 	})
 	return "", "", fmt.Errorf("no Sentinel named a master: %w", translate(errs[max(telling, 0)]))
 }
 
 // ask returns the master that one Sentinel names.
-func (s *sentinels) ask(conn rueidis.Client, addr string, timeout time.Duration) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	command := conn.B().SentinelGetMasterAddrByName().Master(s.client.options.MasterSet).Build()
-	fields, err := conn.Do(ctx, command).AsStrSlice()
-	if err != nil && !rueidis.IsRedisNil(err) {
+func (s *sentinels) ask(conn *conn, addr string, timeout time.Duration) (string, error) {
+	reply, err := conn.ask(timeout, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", s.client.options.MasterSet)
+	if err != nil {
 		return "", err
 	}
-	if len(fields) == 2 {
-		if master, ok := announcedAddr(fields[0]+":"+fields[1], addr); ok {
+	if fields := reply.elements; len(fields) == 2 {
+		if master, ok := announcedAddr(fields[0].text+":"+fields[1].text, addr); ok {
 			return master, nil
 		}
 	}
@@ -127,14 +119,12 @@ func (s *sentinels) ask(conn rueidis.Client, addr string, timeout time.Duration)
 // verify returns an error unless the server at addr is a master.
 func (s *sentinels) verify(addr string) error {
 	c := s.client
-	conn, err := c.connect(addr, new(socketSet))
+	conn, err := c.connect(addr)
 	if err != nil {
 		return fmt.Errorf("%s: %w", addr, translate(err))
 	}
-	defer c.running.Go(conn.Close)
-	ctx, cancel := context.WithTimeout(context.Background(), c.options.ConnectTimeout)
-	defer cancel()
-	switch role, err := askRole(ctx, conn); {
+	defer conn.close()
+	switch role, err := askRole(conn, time.Now().Add(c.options.ConnectTimeout)); {
 	case err != nil:
 		return fmt.Errorf("%s: %w", addr, translate(err))
 	case role != "master":
@@ -144,20 +134,16 @@ func (s *sentinels) verify(addr string) error {
 }
 
 // askRole prefers HELLO, which needs no permission. Redis 5 has only ROLE.
-func askRole(ctx context.Context, conn rueidis.Client) (string, error) {
-	hello, err := conn.Do(ctx, conn.B().Arbitrary("HELLO", "3").Build()).AsMap()
-	if err == nil {
-		role := hello["role"]
-		return role.ToString()
+func askRole(conn *conn, deadline time.Time) (string, error) {
+	hello, err := conn.askForList(time.Until(deadline), "HELLO", "3")
+	if _, isReply := err.(ReplyError); !isReply {
+		return hello.field("role").text, err
 	}
-	if _, isReply := rueidis.IsRedisErr(err); !isReply {
-		return "", err
-	}
-	fields, err := conn.Do(ctx, conn.B().Role().Build()).ToArray()
-	if len(fields) == 0 {
+	role, err := conn.ask(time.Until(deadline), "ROLE")
+	if len(role.elements) == 0 {
 		return "", cmp.Or(err, errReply)
 	}
-	return fields[0].ToString()
+	return role.elements[0].text, nil
 }
 
 // watch moves the node's connection when the Sentinels name another master, until the node is closed.
@@ -165,27 +151,27 @@ func (s *sentinels) watch(n *node) {
 	var p poller
 	defer p.close()
 	verify := func(addr string) error {
-		if !n.sockets.leadElsewhere(addr) { // it was verified for this connection, or will be for the next
+		if !n.conn.Load().leadsElsewhere(addr) { // it was verified for this connection, or will be for the next
 			return nil
 		}
 		return s.verify(addr)
 	}
 	for n.sleep(sentinelPoll) {
-		if n.connection() == nil { // each attempt to connect asks the Sentinels
+		if !n.hasConnected.Load() { // each attempt to connect asks the Sentinels
 			continue
 		}
-		if master, err := p.poll(s); err == nil && !n.sockets.leadElsewhere(master) {
+		if master, err := p.poll(s); err == nil && !n.conn.Load().leadsElsewhere(master) {
 			continue
 		}
-		if master, err := s.findMaster(verify); err == nil && n.sockets.leadElsewhere(master) {
-			n.connect()
+		if master, err := s.findMaster(verify); err == nil && n.conn.Load().leadsElsewhere(master) {
+			n.replaceConn()
 		}
 	}
 }
 
 // A poller keeps a connection to the Sentinel that is first.
 type poller struct {
-	conn     rueidis.Client
+	conn     *conn
 	addr     string
 	listedAt time.Time // when that Sentinel was last asked for the others
 }
@@ -195,10 +181,8 @@ func (p *poller) poll(s *sentinels) (master string, err error) {
 	s.mu.Lock()
 	first := s.addrs[0]
 	s.mu.Unlock()
-	if p.conn == nil || p.addr != first {
-		if p.conn != nil {
-			s.client.running.Go(p.conn.Close) // that takes a second if it is silent
-		}
+	if p.conn == nil || p.conn.is(connClosed) || p.addr != first {
+		p.close()
 		*p = poller{addr: first}
 		if p.conn, err = s.client.connectToSentinel(first); err != nil {
 			return "", err
@@ -207,29 +191,29 @@ func (p *poller) poll(s *sentinels) (master string, err error) {
 	if master, err = s.ask(p.conn, first, pollTimeout); err == nil && time.Since(p.listedAt) >= slowRefresh {
 		p.listedAt = time.Now()
 		s.learnOthers(p.conn, first)
+	} else if err == errNoReply { // its machine may be gone
+		p.close()
 	}
 	return master, err
 }
 
 func (p *poller) close() {
 	if p.conn != nil {
-		p.conn.Close()
+		p.conn.close()
 	}
 }
 
 // learnOthers asks a Sentinel for its peers, which then come after the URL's. It is optional, so a
 // failure changes nothing.
-func (s *sentinels) learnOthers(conn rueidis.Client, asked string) {
-	ctx, cancel := context.WithTimeout(context.Background(), pollTimeout)
-	defer cancel()
-	peers, err := conn.Do(ctx, conn.B().SentinelSentinels().Master(s.client.options.MasterSet).Build()).ToArray()
+func (s *sentinels) learnOthers(conn *conn, asked string) {
+	peers, err := conn.askForList(pollTimeout, "SENTINEL", "SENTINELS", s.client.options.MasterSet)
 	if err != nil {
 		return
 	}
 	known := append([]string{asked}, s.client.options.Addrs...)
-	for i := range peers {
-		if peer, _ := peers[i].AsStrMap(); peer["ip"] != "" {
-			known = append(known, net.JoinHostPort(peer["ip"], peer["port"]))
+	for _, peer := range peers.elements {
+		if ip := peer.field("ip").text; ip != "" {
+			known = append(known, net.JoinHostPort(ip, peer.field("port").text))
 		}
 	}
 	s.mu.Lock()

@@ -1,189 +1,116 @@
 package store
 
 import (
-	"crypto/tls"
-	"io"
-	"maps"
 	"net"
 	"os"
 	"sync"
-	"sync/atomic"
-	"time"
 )
 
-// ping is what rueidis writes before it closes a connection, even one whose handshake was refused.
-const ping = "*1\r\n$4\r\nPING\r\n"
+// NonBlocking is a connection's input and output without waiting. Sockets have it on Unix systems, and a
+// connection from Options.Dial may implement it.
+type NonBlocking interface {
+	// TryRead returns 0 and no error if nothing has arrived.
+	TryRead(b []byte) (int, error)
 
-// idleAfter is the pause after which a write first looks whether its connection is still open.
-const idleAfter = 20 * time.Millisecond
+	// TryWrite returns how many bytes the connection had room for.
+	TryWrite(b []byte) (int, error)
 
-// A socketSet is the connections that rueidis has open to one master. It tells what rueidis does
-// not: whether a command that failed was written, and whether a reply waits for this process.
-type socketSet struct {
-	writes    atomic.Int64 // that were begun after a handshake, and are more than a ping
-	roundTrip atomic.Int64 // the shortest of a handshake or ping, in nanoseconds; 0 before the first
-
-	plannedEnds atomic.Int64 // grows when a socket ends after the closing notice
-	suddenEnds  atomic.Int64 // and when one ends without it
-
-	hungUp atomic.Pointer[time.Time] // when the master last closed a connection; nil once it refuses one
-	lost   atomic.Bool               // set when it does either; a reader may clear it
-
-	mu     sync.Mutex
-	open   map[*socket]struct{}
-	closed bool
+	// Peek reports whether TryRead would find bytes, or else the end of the connection. It may be called
+	// during a read.
+	Peek() (unread, ended bool)
 }
 
+// A socket is a connection whose writes neither block nor fail. It lies below TLS, which does not survive
+// a write that times out.
 type socket struct {
 	net.Conn
-	addr     string // that was dialed
-	set      *socketSet
-	greeted  atomic.Bool // the server has answered the handshake, which precedes all commands
-	opened   time.Time
-	ended    atomic.Bool  // by either side
-	lastUsed atomic.Int64 // since opened
-	tail     tail         // belongs to the reader
-	noticed  atomic.Bool  // the closing notice has been read
+	direct  NonBlocking // nil if the connection can only block
+	polling bool        // Read does not wait; belongs to the reader
+
+	mu      sync.Mutex
+	state   writeState
+	backlog []byte // for the goroutine that writes
 }
 
-// add returns conn as a member of the set, until it is closed.
-func (set *socketSet) add(conn net.Conn, addr string) net.Conn {
-	s := &socket{Conn: conn, addr: addr, set: set, opened: time.Now()}
-	set.mu.Lock()
-	defer set.mu.Unlock()
-	if set.closed {
-		conn.Close()
-	}
-	if set.open == nil {
-		set.open = map[*socket]struct{}{}
-	}
-	set.open[s] = struct{}{}
-	return s
-}
-
-// close closes all sockets, also those that are added later. rueidis keeps a connection that it was still
-// making when it was closed.
-func (set *socketSet) close() {
-	set.mu.Lock()
-	set.closed = true
-	open := maps.Clone(set.open)
-	set.mu.Unlock()
-	for s := range open {
-		s.Close()
-	}
-}
-
-// leadElsewhere reports whether a socket is open to another server than the one at addr.
-func (set *socketSet) leadElsewhere(addr string) bool {
-	set.mu.Lock()
-	defer set.mu.Unlock()
-	for s := range set.open {
-		if s.addr != addr {
-			return true
-		}
-	}
-	return false
-}
-
-// noteRoundTrip keeps the shortest, since a pause of either process lengthens some.
-func (set *socketSet) noteRoundTrip(d time.Duration) {
-	if shortest := set.roundTrip.Load(); shortest == 0 || int64(d) < shortest {
-		set.roundTrip.Store(max(int64(d), 1))
-	}
-}
-
-// hasUnread reports whether the master has sent something that this process has yet to read.
-func (set *socketSet) hasUnread() bool {
-	set.mu.Lock()
-	defer set.mu.Unlock()
-	for s := range set.open {
-		if s.peek() == unread {
-			return true
-		}
-	}
-	return false
-}
-
-// An input is what the kernel has for a socket.
-type input uint8
+type writeState uint8
 
 const (
-	nothing input = iota
-	unread
-	endOfInput
+	caughtUp writeState = iota
+	behind              // a goroutine writes what the connection had no room for
+	broken              // a write has failed, so later bytes would make no sense to the server
 )
 
-func (s *socket) peek() input {
-	if secure, ok := s.Conn.(*tls.Conn); ok {
-		return peek(secure.NetConn())
+func newSocket(conn net.Conn) *socket {
+	if direct, ok := conn.(NonBlocking); ok {
+		return &socket{Conn: conn, direct: direct}
 	}
-	return peek(s.Conn)
+	return systemSocket(conn)
 }
 
+// Read reports a poll that finds nothing as a timeout, after which TLS can read on.
 func (s *socket) Read(b []byte) (int, error) {
-	if s.noticed.Load() { // the master may wait for this side to close first
-		return 0, s.note(io.EOF)
+	if !s.polling {
+		return s.Conn.Read(b)
 	}
-	n, err := s.Conn.Read(b)
-	if n > 0 && !s.greeted.Swap(true) {
-		s.set.noteRoundTrip(time.Since(s.opened))
+	n, err := s.direct.TryRead(b)
+	if n == 0 && err == nil {
+		err = os.ErrDeadlineExceeded
 	}
-	if s.tail.add(b[:n]); s.tail.isNotice() {
-		s.noticed.Store(true)
-	}
-	return n, s.note(err)
+	return n, err
 }
 
+// Write hides a failure, since replies and the closing notice may still be unread. The reader meets the same
+// failure after them.
 func (s *socket) Write(b []byte) (int, error) {
-	if s.greeted.Load() && string(b) != ping {
-		// A process that was frozen may write before it has read that the connection is closed.
-		age := int64(time.Since(s.opened))
-		if s.ended.Load() || age-s.lastUsed.Swap(age) > int64(idleAfter) && s.peek() == endOfInput {
-			return 0, s.note(io.EOF)
-		}
-		s.set.writes.Add(1)
-	}
-	n, err := s.Conn.Write(b)
-	if isReading := s.greeted.Load() && !s.ended.Load(); err != nil && isReading && !os.IsTimeout(err) {
-		// rueidis would close the socket, and lose the replies and the notice that are still unread. The
-		// reader meets the same failure after them.
-		return len(b), nil
-	}
-	return n, s.note(err)
-}
-
-// countEnd comes before rueidis can fail the socket's commands, and again when it closes the socket, since
-// it gives the socket further commands until then.
-func (s *socket) countEnd() {
-	if s.noticed.Load() {
-		s.set.plannedEnds.Add(1)
-	} else if s.greeted.Load() {
-		s.set.suddenEnds.Add(1)
-	}
-}
-
-// note returns the error of a read or a write, and records if it shows that the master has closed a
-// working connection.
-func (s *socket) note(err error) error {
-	if err == nil {
-		return nil
-	}
-	if s.countEnd(); !os.IsTimeout(err) && s.greeted.Load() {
-		s.set.mu.Lock() // the reader and the writer may both fail, and neither may return too early
-		defer s.set.mu.Unlock()
-		if now := time.Now(); !s.ended.Swap(true) {
-			s.set.hungUp.Store(&now)
-			s.set.lost.Store(true)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	rest := b
+	if s.state == caughtUp && s.direct != nil {
+		n, err := s.direct.TryWrite(b)
+		if rest = b[n:]; err != nil {
+			s.state = broken
 		}
 	}
-	return err
+	if len(rest) > 0 && s.state != broken {
+		s.backlog = append(s.backlog, rest...)
+		if s.state == caughtUp {
+			s.state = behind
+			go s.writeBacklog()
+		}
+	}
+	return len(b), nil
 }
 
-func (s *socket) Close() error {
-	s.ended.Store(true)
-	s.countEnd()
-	s.set.mu.Lock()
-	delete(s.set.open, s)
-	s.set.mu.Unlock()
-	return s.Conn.Close()
+func (s *socket) writeBacklog() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for len(s.backlog) > 0 {
+		b := s.backlog
+		s.backlog = nil
+		s.mu.Unlock()
+		_, err := s.Conn.Write(b)
+		s.mu.Lock()
+		if err != nil {
+			s.state, s.backlog = broken, nil
+			return
+		}
+	}
+	s.state = caughtUp
+}
+
+func (s *socket) peek() (unread, ended bool) {
+	if s.direct == nil {
+		return false, false
+	}
+	return s.direct.Peek()
+}
+
+func (s *socket) hasUnread() bool {
+	unread, _ := s.peek()
+	return unread
+}
+
+func (s *socket) hasEnded() bool {
+	_, ended := s.peek()
+	return ended
 }

@@ -1,44 +1,43 @@
 package store
 
 import (
+	"io"
 	"net"
 	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/redis/rueidis"
 )
 
-const testTimeout = 5 * time.Millisecond
-
-// queuedCall returns a call in the queue of a node that has no senders.
-func queuedCall(t *testing.T) (*Call, *node) {
-	client := &Client{options: Options{Timeout: testTimeout, LeastTimeout: testTimeout, MaxPending: 1}}
-	n := &node{client: client, errTimeout: errNoReply, wake: make(chan struct{}, 1), conn: struct{ rueidis.Client }{}}
-	call := client.NewCall()
-	call.Admission = Always
-	if call.startAt(n); call.refusal != nil {
-		t.Fatal(call.refusal)
+// queuedCall returns a call that stays queued behind so many batches until write is called, as in a process
+// that has no CPU for its timer.
+func queuedCall(t *testing.T, batches int) (call *Call, write func()) {
+	n, _ := nodeOverPipe(t)
+	c := n.conn.Load()
+	c.batches = batches
+	call = start(t, n)
+	c.collectTimer.Stop()
+	return call, func() {
+		c.mu.Lock()
+		c.collected = true
+		c.writeAndUnlock()
 	}
-	return call, n
 }
 
 func TestTimeoutCountsFromSending(t *testing.T) {
 	for name, test := range map[string]struct {
 		sentAfter time.Duration
-		inFlight  int
+		batches   int
 		want      time.Duration
 	}{
-		"at once":               {0, 0, testTimeout},
-		"late":                  {50500 * time.Microsecond, 0, 50500*time.Microsecond + testTimeout - testTimeout/senders},
-		"never":                 {time.Minute, 0, testTimeout + maxExtension},
-		"behind a silent store": {time.Minute, senders, testTimeout},
+		"at once":               {0, 1, testTimeout},
+		"late":                  {50500 * time.Microsecond, 1, 50500*time.Microsecond + testTimeout - testTimeout/maxBatches},
+		"never":                 {time.Minute, 1, testTimeout + maxExtension},
+		"behind a silent store": {time.Minute, maxBatches, testTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			call, n := queuedCall(t)
-			n.inFlight = test.inFlight
-			defer time.AfterFunc(test.sentAfter, func() { n.collect(new(batch)) }).Stop()
+			call, write := queuedCall(t, test.batches)
+			defer time.AfterFunc(test.sentAfter, write).Stop()
 			start := time.Now()
 			err := call.await(t.Context(), start.Add(testTimeout), start.Add(testTimeout+maxExtension))
 			if took := time.Since(start); err != errNoReply || took != test.want {
@@ -50,9 +49,9 @@ func TestTimeoutCountsFromSending(t *testing.T) {
 
 func TestCallsOfABurstLookLessOften(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		call, n := queuedCall(t)
-		n.pending = 10_000
-		defer time.AfterFunc(2*testTimeout, func() { n.collect(new(batch)) }).Stop()
+		call, write := queuedCall(t, 1)
+		call.conn.pending = 10_000
+		defer time.AfterFunc(2*testTimeout, write).Stop()
 		start := time.Now()
 		err := call.await(t.Context(), start.Add(testTimeout), start.Add(testTimeout+maxExtension))
 		if took, want := time.Since(start), testTimeout+200*time.Millisecond; err != errNoReply || took != want {
@@ -61,39 +60,59 @@ func TestCallsOfABurstLookLessOften(t *testing.T) {
 	})
 }
 
-func TestUnreadReplyIsNoTimeout(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("only Unix systems tell whether a socket has bytes to read")
-	}
+func TestCallThatStartsAfterItsDeadlineGetsAChance(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, server := nodeOverPipe(t)
+		time.AfterFunc(recheckInterval/2, func() { io.WriteString(server, ":1\r\n") })
+		if _, err := start(t, n, "GET").Wait(t.Context(), time.Now().Add(-testTimeout)); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// loopback returns the ends of a connection of the system.
+func loopback(t *testing.T) (client, server net.Conn) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	conn, err := net.Dial("tcp", listener.Addr().String())
-	if err != nil {
+	if client, err = net.Dial("tcp", listener.Addr().String()); err != nil {
 		t.Fatal(err)
 	}
-	server, err := listener.Accept()
-	if err != nil {
+	if server, err = listener.Accept(); err != nil {
 		t.Fatal(err)
 	}
-	defer server.Close()
+	t.Cleanup(func() { server.Close() })
+	return client, server
+}
 
-	for _, replied := range []bool{false, true} {
-		call, n := queuedCall(t)
-		defer n.sockets.add(conn, "").Close()
-		var b batch
-		n.collect(&b)
-		if replied {
-			server.Write([]byte(":1\r\n"))
-			for !n.sockets.hasUnread() {
-				time.Sleep(time.Millisecond)
+func TestUnreadReplyIsNoTimeout(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("only Unix systems tell whether a socket has bytes to read")
+	}
+	for _, hasSlowReader := range []bool{false, true} {
+		for _, replied := range []bool{false, true} {
+			client, server := loopback(t)
+			n := nodeOver(t, client)
+			call, c := start(t, n), n.conn.Load()
+			if replied {
+				server.Write([]byte(":1\r\n"))
+				for !c.hasUnread() {
+					time.Sleep(time.Millisecond)
+				}
 			}
-			time.AfterFunc(10*testTimeout, b.finish)
-		}
-		if err := call.await(t.Context(), time.Now(), time.Now().Add(time.Hour)); (err == nil) != replied {
-			t.Errorf("replied %t: got %v", replied, err)
+			if hasSlowReader {
+				c.reading = true
+				time.AfterFunc(10*testTimeout, func() {
+					c.mu.Lock()
+					defer c.mu.Unlock()
+					c.pollLocked()
+				})
+			}
+			if err := call.await(t.Context(), time.Now(), time.Now().Add(time.Hour)); (err == nil) != replied {
+				t.Errorf("replied %t, slow reader %t: got %v", replied, hasSlowReader, err)
+			}
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -10,8 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/redis/rueidis"
 
 	"github.com/cellserver/cellserver/internal/slot"
 )
@@ -86,8 +83,8 @@ func (c *Client) watchTopology(tried chan<- struct{}) {
 func (c *Client) failing() bool {
 	failing := false
 	for _, n := range c.masters() {
-		failing = n.sockets.lost.Swap(false) || failing
-		failing = n.breaker.failed.Swap(false) || n.healthy() == nil || failing
+		failing = n.peer.lost.Swap(false) || failing
+		failing = n.breaker.failed.Swap(false) || !n.isHealthy() || failing
 	}
 	return failing
 }
@@ -97,14 +94,14 @@ func (c *Client) failing() bool {
 func (c *Client) askAny(known topology) (topology, error) {
 	type server struct {
 		addr string
-		conn rueidis.Client // nil: needs a connection of its own
+		node *node // nil: needs a connection of its own
 	}
 	var working, others []server
 	addrs := slices.Concat(c.options.Addrs, known.replicas)
 	for _, n := range c.masters() {
 		addrs = slices.DeleteFunc(addrs, func(addr string) bool { return addr == n.addr })
-		if conn := n.healthy(); conn != nil {
-			working = append(working, server{n.addr, conn})
+		if n.isHealthy() {
+			working = append(working, server{n.addr, n})
 		} else {
 			others = append(others, server{addr: n.addr})
 		}
@@ -117,7 +114,7 @@ func (c *Client) askAny(known topology) (topology, error) {
 	servers = append(servers, others...)
 
 	t, errs := firstAnswer(c, servers, nextServerDelay, func(s server) (topology, error) {
-		return c.ask(s.addr, s.conn)
+		return c.ask(s.addr, s.node)
 	})
 	if errs != nil {
 		return t, translate(errs[0])
@@ -164,33 +161,35 @@ func firstAnswer[Server, Answer any](
 }
 
 // ask asks one server for the topology.
-func (c *Client) ask(addr string, conn rueidis.Client) (t topology, err error) {
-	if conn == nil {
-		if conn, err = c.connect(addr, new(socketSet)); err != nil {
-			return t, err
-		}
-		defer conn.Close()
+func (c *Client) ask(addr string, n *node) (t topology, err error) {
+	var conn *conn
+	if n != nil {
+		conn, err = n.connection()
+	} else {
+		conn, err = c.connect(addr)
+		defer conn.close()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), c.options.ConnectTimeout)
-	defer cancel()
-
-	// HELLO needs no permission, so the user of a single server needs none for CLUSTER.
-	hello, err := conn.Do(ctx, conn.B().Arbitrary("HELLO", "3").Build()).AsMap()
 	if err != nil {
 		return t, err
 	}
-	field := hello["mode"]
-	switch mode, _ := field.ToString(); {
+	deadline := time.Now().Add(c.options.ConnectTimeout)
+
+	// HELLO needs no permission, so the user of a single server needs none for CLUSTER.
+	hello, err := conn.askForList(time.Until(deadline), "HELLO", "3")
+	if err != nil {
+		return t, err
+	}
+	switch mode := hello.field("mode").text; {
 	case mode == "sentinel":
 		return t, errors.New("this is a Sentinel: add master_set to the URL")
 	case mode == "cluster" && c.options.Network != "tcp":
 		return t, errors.New("a cluster cannot be reached through a Unix socket")
 	case mode == "cluster":
-		reply, err := conn.Do(ctx, conn.B().ClusterSlots().Build()).ToArray()
+		reply, err := conn.askForList(time.Until(deadline), "CLUSTER", "SLOTS")
 		if err != nil {
 			return t, err
 		}
-		return parseSlots(reply, addr)
+		return parseSlots(reply.elements, addr)
 	case len(c.options.Addrs) > 1:
 		return t, errors.New("the URL has several addresses, but this server is not in a cluster")
 	case addr != c.options.Addrs[0]:
@@ -201,20 +200,19 @@ func (c *Client) ask(addr string, conn rueidis.Client) (t topology, err error) {
 
 // parseSlots reads the reply to CLUSTER SLOTS from the server at addr. Slots without a master go to
 // some master, which will redirect their calls or answer CLUSTERDOWN.
-func parseSlots(reply []rueidis.RedisMessage, addr string) (t topology, err error) {
+func parseSlots(reply []value, addr string) (t topology, err error) {
 	t.ranges = []slotRange{{0, slot.Count - 1, addr}}
 	for _, entry := range reply {
-		fields, _ := entry.ToArray()
+		fields := entry.elements
 		if len(fields) < 3 {
 			return t, errReply
 		}
-		first, err1 := fields[0].ToInt64()
-		last, err2 := fields[1].ToInt64()
-		if err1 != nil || err2 != nil || first < 0 || last >= slot.Count {
+		first, last := fields[0].integer, fields[1].integer
+		if fields[0].kind != integerKind || fields[1].kind != integerKind || first < 0 || last >= slot.Count {
 			return t, errReply
 		}
 		for i := range fields[2:] {
-			switch member, ok := memberAddr(&fields[2+i], addr); {
+			switch member, ok := memberAddr(fields[2+i], addr); {
 			case ok && i == 0:
 				t.ranges = append(t.ranges, slotRange{int(first), int(last), member})
 			case ok && !slices.Contains(t.replicas, member):
@@ -228,14 +226,12 @@ func parseSlots(reply []rueidis.RedisMessage, addr string) (t topology, err erro
 	return t, nil
 }
 
-func memberAddr(member *rueidis.RedisMessage, asked string) (addr string, ok bool) {
-	fields, _ := member.ToArray()
+func memberAddr(member value, asked string) (addr string, ok bool) {
+	fields := member.elements
 	if len(fields) < 2 {
 		return "", false
 	}
-	host, _ := fields[0].ToString()
-	port, _ := fields[1].ToInt64()
-	return announcedAddr(host+":"+strconv.FormatInt(port, 10), asked)
+	return announcedAddr(fields[0].text+":"+strconv.FormatInt(fields[1].integer, 10), asked)
 }
 
 // announcedAddr turns a "host:port" from the server at asked into an address to dial. Servers write

@@ -1,7 +1,0 @@
-//go:build !unix
-
-package store
-
-import "net"
-
-func peek(net.Conn) input { return nothing }
