@@ -188,6 +188,6 @@ func (r *request) readLimits(p *policyCall, limits []store.PolicyLimit, decisive
 		if rules.unreadable || s.isZero() || s.Algorithm == Concurrency {
 			continue
 		}
-		r.remember(r.hash(r.addKey(s)), &s.Limit, known.rule, answer, need, r.start)
+		r.remember(r.hashOfKey(s), &s.Limit, known.rule, answer, need, r.start)
 	}
 }

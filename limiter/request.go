@@ -184,6 +184,12 @@ func (r *request) addKey(s *Status) []byte {
 
 func (l *Limiter) hash(key []byte) uint64 { return maphash.Bytes(l.seed, key) }
 
+// hashOfKey is the hash of a key that the request does not keep.
+func (l *Limiter) hashOfKey(s *Status) uint64 {
+	var key [256]byte
+	return l.hash(appendKey(key[:0], l.prefixOf(s), &s.Limit, s.part))
+}
+
 func (r *request) decideAllLocally() {
 	for i := range r.Limits {
 		if s := &r.Limits[i]; s.Algorithm != Concurrency && !s.isZero() {

@@ -110,14 +110,18 @@ func (e *element) parseLine(b []byte, k kind) (size int) {
 }
 
 func (e *element) parseNumber(b []byte, k kind) (size int) {
-	// Most of a reply is numbers without a sign that cannot overflow.
+	// Most of a reply is numbers that are too short to overflow.
 	const safeDigits = 18
-	n, end := int64(0), 1
-	for ; end < len(b) && end <= safeDigits && b[end]-'0' <= 9; end++ {
+	sign, start := int64(1), 1
+	if len(b) > 1 && b[1] == '-' {
+		sign, start = -1, 2
+	}
+	n, end := int64(0), start
+	for ; end < len(b) && b[end]-'0' <= 9; end++ {
 		n = 10*n + int64(b[end]-'0')
 	}
-	if end > 1 && end+1 < len(b) && b[end] == '\r' && b[end+1] == '\n' {
-		e.kind, e.n = k, n
+	if end > start && end-start <= safeDigits && end+1 < len(b) && b[end] == '\r' && b[end+1] == '\n' {
+		e.kind, e.n = k, sign*n
 		return end + 2
 	}
 	if size = e.parseLine(b, k); e.kind == k {

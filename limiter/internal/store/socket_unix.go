@@ -12,22 +12,34 @@ import (
 func systemSocket(conn net.Conn) *socket {
 	if system, ok := conn.(syscall.Conn); ok {
 		if raw, err := system.SyscallConn(); err == nil {
-			d := &descriptor{raw: raw, in: newTransfer("read", syscall.Read), out: newTransfer("write", syscall.Write)}
-			return &socket{Conn: conn, direct: d}
+			d := &descriptor{Conn: conn, raw: raw, in: newTransfer("read", sysRead), out: newTransfer("write", sysWrite)}
+			return &socket{Conn: d, direct: d}
 		}
 	}
 	return &socket{Conn: conn}
 }
 
-// A descriptor is NonBlocking by system calls, which the connection's deadlines do not affect.
+// A descriptor is a connection that makes its own system calls. Of these, only Read heeds a deadline.
 type descriptor struct {
+	net.Conn
 	raw     syscall.RawConn
 	in, out *transfer
 }
 
-func (d *descriptor) TryRead(b []byte) (int, error) { return d.in.try(d.raw, b) }
+func (d *descriptor) Read(b []byte) (int, error) {
+	d.in.bytes = b
+	return d.in.result(d.raw.Read(d.in.attempt))
+}
 
-func (d *descriptor) TryWrite(b []byte) (int, error) { return d.out.try(d.raw, b) }
+func (d *descriptor) TryRead(b []byte) (int, error) {
+	d.in.bytes = b
+	return d.in.result(d.raw.Control(d.in.call))
+}
+
+func (d *descriptor) TryWrite(b []byte) (int, error) {
+	d.out.bytes = b
+	return d.out.result(d.raw.Control(d.out.call))
+}
 
 func (d *descriptor) Peek() (unread, ended bool) {
 	_ = d.raw.Control(func(fd uintptr) { // fails if the connection is closed
@@ -40,8 +52,10 @@ func (d *descriptor) Peek() (unread, ended bool) {
 // A transfer is the system call for one direction. It holds the call's argument and results, since a closure
 // for each call would be allocated.
 type transfer struct {
-	name  string
-	call  func(fd uintptr)
+	name    string
+	call    func(fd uintptr)
+	attempt func(fd uintptr) (done bool) // is call, and reports whether the socket was ready
+
 	bytes []byte
 	n     int
 	err   error
@@ -54,12 +68,16 @@ func newTransfer(name string, call func(fd int, b []byte) (int, error)) *transfe
 			t.n, t.err = call(int(fd), t.bytes)
 		}
 	}
+	t.attempt = func(fd uintptr) bool {
+		t.call(fd)
+		return t.err != syscall.EAGAIN
+	}
 	return t
 }
 
-func (t *transfer) try(raw syscall.RawConn, b []byte) (int, error) {
-	t.bytes = b
-	err := raw.Control(t.call)
+// result ends a transfer, for which the RawConn has returned err.
+func (t *transfer) result(err error) (int, error) {
+	wanted := len(t.bytes)
 	t.bytes = nil
 	switch {
 	case err != nil:
@@ -68,7 +86,7 @@ func (t *transfer) try(raw syscall.RawConn, b []byte) (int, error) {
 		return 0, nil
 	case t.err != nil:
 		return 0, os.NewSyscallError(t.name, t.err)
-	case t.n == 0 && len(b) > 0:
+	case t.n == 0 && wanted > 0:
 		return 0, io.EOF
 	}
 	return t.n, nil
