@@ -20,7 +20,7 @@ import (
 func TestCallsAmidFaults(t *testing.T) {
 	const (
 		timeout = 5 * time.Millisecond
-		// A queued call gets this much more if a sender becomes free in the instant of its deadline.
+		// A queued call gets this much more if a batch is answered in the instant of its deadline.
 		recheck = 2 * time.Millisecond
 	)
 	rules := []Limit{

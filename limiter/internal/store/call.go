@@ -90,7 +90,7 @@ type Call struct {
 	writtenAt  time.Time
 	sendDelay  time.Duration // for which the process kept it queued
 	done       chan struct{} // gets a value when the stage becomes finished
-	reply      []byte
+	reply      reply
 	err        error // why the connection has ended without a reply
 	unwritten  bool  // that was before the command was written, or after the closing notice
 }

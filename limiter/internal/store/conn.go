@@ -94,7 +94,7 @@ func (c *conn) ask(timeout time.Duration, words ...string) (value, error) {
 	if call.err != nil {
 		return value{}, call.err
 	}
-	return valueOf(call.reply)
+	return call.reply.asValue()
 }
 
 // askForList is ask for a command whose reply must be an array or a map.

@@ -140,8 +140,8 @@ func (c *conn) receive(stream net.Conn) (value, error) {
 			return value{}, readErr
 		case reply == nil:
 			readErr = c.input.fill(stream)
-		case reply[0] != '>':
-			return valueOf(reply)
+		case !reply.isPush():
+			return reply.asValue()
 		}
 	}
 }

@@ -90,13 +90,19 @@ func repliesIn(from io.Reader) (replies []string, err error) {
 		case err != nil:
 			return replies, err
 		case reply != nil:
-			replies = append(replies, string(reply))
+			replies = append(replies, string(reply.bytes))
 		case readErr != nil:
 			return replies, readErr
 		default:
 			readErr = r.fill(from)
 		}
 	}
+}
+
+// parsed returns the first reply in a stream, which must have one.
+func parsed(stream string) *reply {
+	r, _ := (&replyBuffer{bytes: []byte(stream)}).next()
+	return r
 }
 
 // tlsConfigs are for a server named "a", and a client that trusts it.

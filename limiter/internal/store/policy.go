@@ -30,11 +30,7 @@ type PolicyLimit struct {
 }
 
 // LimitNames are the texts of a PolicyLimit. Replies share them, so they must not be changed.
-type LimitNames struct {
-	Policy, Name, Rule, Fail string
-
-	encoded string // as in a reply
-}
+type LimitNames struct{ Policy, Name, Rule, Fail string }
 
 // IsZero reports whether the count is 0. Rule then has a count of 1, which every client can read.
 func (l *PolicyLimit) IsZero() bool { return l.Figures[1] == 0 }
@@ -43,7 +39,8 @@ func (l *PolicyLimit) IsZero() bool { return l.Figures[1] == 0 }
 func (c *Call) Limits() []PolicyLimit { return c.limits }
 
 // decodePolicyReply ignores elements that a later server adds to the reply or to a limit.
-func (c *Call) decodePolicyReply(d *decoder) error {
+func (c *Call) decodePolicyReply() error {
+	d := &decoder{rest: c.reply.elements}
 	d.list(PolicyIntegers + 1)
 	for range PolicyIntegers {
 		c.integers = append(c.integers, d.integer())
@@ -54,7 +51,7 @@ func (c *Call) decodePolicyReply(d *decoder) error {
 	}
 	for count := d.list(0); count > 0 && !d.faulty; count-- {
 		unknown := d.list(known)
-		limit := PolicyLimit{LimitNames: c.client.names.decode(d), Shadow: d.integer() != 0, Triple: -1}
+		limit := PolicyLimit{LimitNames: c.client.names.decode(d, &c.reply), Shadow: d.integer() != 0, Triple: -1}
 		for i := range limit.Figures {
 			limit.Figures[i] = d.integer()
 		}
@@ -80,20 +77,21 @@ type nameCache struct {
 // maxCachedNameBytes is more than the texts of any limit in a policy file.
 const maxCachedNameBytes = 1024
 
-func (c *nameCache) decode(d *decoder) *LimitNames {
-	var texts [4][]byte
-	encoded := d.rest
-	for i := range texts {
-		d.expect(textKind)
-		texts[i] = d.text
+func (c *nameCache) decode(d *decoder, r *reply) *LimitNames {
+	first, second, third, last := d.expect(textKind), d.expect(textKind), d.expect(textKind), d.expect(textKind)
+	if d.faulty {
+		return nil
 	}
-	encoded = encoded[:len(encoded)-len(d.rest)]
-	entry := &c.entries[maphash.Bytes(c.seed, encoded)%uint64(len(c.entries))]
-	if names := entry.Load(); names != nil && names.encoded == string(encoded) {
+	all := r.bytes[first.start : last.start+int32(last.n)]
+	policy, name, rule, fail := r.text(first), r.text(second), r.text(third), r.text(last)
+	entry := &c.entries[maphash.Bytes(c.seed, all)%uint64(len(c.entries))]
+	names := entry.Load()
+	if names != nil && names.Policy == string(policy) && names.Name == string(name) &&
+		names.Rule == string(rule) && names.Fail == string(fail) {
 		return names
 	}
-	names := &LimitNames{string(texts[0]), string(texts[1]), string(texts[2]), string(texts[3]), string(encoded)}
-	if len(encoded) <= maxCachedNameBytes {
+	names = &LimitNames{string(policy), string(name), string(rule), string(fail)}
+	if len(all) <= maxCachedNameBytes {
 		entry.Store(names)
 	}
 	return names

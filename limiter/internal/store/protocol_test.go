@@ -32,16 +32,18 @@ func TestMalformedRepliesEndTheStream(t *testing.T) {
 			t.Errorf("%q: got %q, %v", stream, got, err)
 		}
 	}
-	if _, err := repliesIn(strings.NewReader("+" + strings.Repeat("x", 2*maxReplyBytes))); err != errLongReply {
-		t.Errorf("an endless line: got %v", err)
+	for _, stream := range []string{"+" + strings.Repeat("x", 2*maxReplyBytes), strings.Repeat("*1\r\n", maxReplyElements+1)} {
+		if _, err := repliesIn(strings.NewReader(stream)); err != errLongReply {
+			t.Errorf("an endless %.10q: got %v", stream, err)
+		}
 	}
-	if _, err := valueOf([]byte(strings.Repeat("*1\r\n", maxDepth+1) + ":1\r\n")); err != errReply {
+	if _, err := parsed(strings.Repeat("*1\r\n", maxDepth+1) + ":1\r\n").asValue(); err != errReply {
 		t.Errorf("deep lists: got %v", err)
 	}
 }
 
 func decoded(reply string, isPolicy bool) (*Call, error) {
-	call := &Call{client: &Client{names: nameCache{seed: maphash.MakeSeed()}}, Policy: isPolicy, reply: []byte(reply)}
+	call := &Call{client: &Client{names: nameCache{seed: maphash.MakeSeed()}}, Policy: isPolicy, reply: *parsed(reply)}
 	return call, call.decode()
 }
 
@@ -83,7 +85,7 @@ func FuzzReplies(f *testing.F) {
 		for _, reply := range whole { // none may panic
 			decoded(reply, false)
 			decoded(reply, true)
-			valueOf([]byte(reply))
+			parsed(reply).asValue()
 		}
 	})
 }

@@ -150,10 +150,10 @@ func (c *conn) receiveLocked(readErr error) {
 				c.peer.noteHangUp()
 			}
 			c.endLocked(readErr, false)
-		case string(reply) == closingNotice: // the server may wait for this side to close first
+		case string(reply.bytes) == closingNotice: // the server may wait for this side to close first
 			c.peer.noteHangUp()
 			c.endLocked(io.EOF, true)
-		case reply[0] == '>': // no other push concerns the library
+		case reply.isPush(): // no other push concerns the library
 		case c.inFlight.len() == 0: // such as the last words of a proxy
 			c.peer.noteHangUp()
 			c.endLocked(errUnasked, false)
@@ -163,7 +163,7 @@ func (c *conn) receiveLocked(readErr error) {
 	}
 }
 
-func (c *conn) deliverLocked(reply []byte) {
+func (c *conn) deliverLocked(reply *reply) {
 	c.received++
 	if call := c.inFlight.first(); call.skipsReply { // if ASKING was refused, the command is redirected back
 		call.skipsReply = false
@@ -180,6 +180,6 @@ func (c *conn) deliverLocked(reply []byte) {
 		}
 		c.batches--
 	}
-	call.reply = append(call.reply[:0], reply...)
+	call.reply.copyFrom(reply)
 	call.finish(nil, false)
 }

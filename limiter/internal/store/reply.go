@@ -2,7 +2,7 @@ package store
 
 import "slices"
 
-// This file decodes whole replies, which a replyBuffer has found well-formed.
+// This file turns replies into what their callers expect.
 
 // maxDepth is how deep the lists in a value may be nested. A slot map has four levels.
 const maxDepth = 16
@@ -10,63 +10,62 @@ const maxDepth = 16
 // A decoder reads the elements of a reply in order. One that is missing, or of another kind than expected,
 // reads as zero and makes the reply faulty.
 type decoder struct {
-	rest   []byte
+	rest   []element
 	faulty bool
-	element
 }
 
-func (d *decoder) next() { d.rest = d.rest[d.parse(d.rest):] }
-
-func (d *decoder) expect(k kind) {
-	if d.next(); d.kind != k {
-		d.faulty, d.element = true, element{}
+func (d *decoder) next() (e element) {
+	if len(d.rest) > 0 {
+		e, d.rest = d.rest[0], d.rest[1:]
 	}
+	return e
 }
 
-func (d *decoder) integer() int64 {
-	d.expect(integerKind)
-	return d.n
+func (d *decoder) expect(k kind) element {
+	if e := d.next(); e.kind == k {
+		return e
+	}
+	d.faulty = true
+	return element{}
 }
+
+func (d *decoder) integer() int64 { return d.expect(integerKind).n }
 
 // list begins a list that must have at least so many elements, and returns how many more it has.
 func (d *decoder) list(least int64) (more int64) {
-	if d.expect(listKind); d.n < least {
-		d.faulty = true
-	}
-	return d.n - least
+	more = d.expect(listKind).n - least
+	d.faulty = d.faulty || more < 0
+	return more
 }
 
 // skip passes over so many elements with their children.
 func (d *decoder) skip(count int64) {
-	for ; count > 0 && !d.faulty; count += d.children() - 1 {
-		d.next()
+	for count > 0 {
+		count += d.next().children() - 1
 	}
 }
 
-// errorIn returns the ReplyError that a reply is, or nil.
-func errorIn(reply []byte) error {
-	if reply[0] != '-' && reply[0] != '!' {
-		return nil
+// asError returns the ReplyError that the reply is, or nil.
+func (r *reply) asError() error {
+	if first := r.elements[0]; first.kind == errorKind {
+		return ReplyError(r.text(first))
 	}
-	var e element
-	e.parse(reply)
-	return ReplyError(e.text)
+	return nil
 }
 
 // decode fills in the call's integers and limits from its reply.
 func (c *Call) decode() error {
 	c.integers, c.limits = c.integers[:0], c.limits[:0]
-	if err := errorIn(c.reply); err != nil {
+	if err := c.reply.asError(); err != nil {
 		return err
 	}
-	d := decoder{rest: c.reply}
 	if c.Policy {
-		return c.decodePolicyReply(&d)
+		return c.decodePolicyReply()
 	}
-	for len(d.rest) > 0 {
-		if d.next(); d.kind == integerKind {
-			c.integers = append(c.integers, d.n)
-		} else if d.kind != listKind {
+	for _, e := range c.reply.elements {
+		if e.kind == integerKind {
+			c.integers = append(c.integers, e.n)
+		} else if e.kind != listKind {
 			return errReply
 		}
 	}
@@ -81,28 +80,29 @@ type value struct {
 	elements []value
 }
 
-func valueOf(reply []byte) (value, error) {
-	if err := errorIn(reply); err != nil {
+func (r *reply) asValue() (value, error) {
+	if err := r.asError(); err != nil {
 		return value{}, err
 	}
-	d := decoder{rest: reply}
-	if v := d.value(0); !d.faulty {
+	d := decoder{rest: r.elements}
+	if v := d.value(r, 0); !d.faulty {
 		return v, nil
 	}
 	return value{}, errReply
 }
 
-func (d *decoder) value(depth int) (v value) {
-	d.next()
-	switch v.kind = d.kind; v.kind {
+func (d *decoder) value(r *reply, depth int) value {
+	e := d.next()
+	v := value{kind: e.kind}
+	switch e.kind {
 	case integerKind:
-		v.integer = d.n
+		v.integer = e.n
 	case textKind:
-		v.text = string(d.text)
+		v.text = string(r.text(e))
 	case listKind:
 		d.faulty = d.faulty || depth == maxDepth
-		for count := d.n; count > 0 && !d.faulty; count-- {
-			v.elements = append(v.elements, d.value(depth+1))
+		for count := e.n; count > 0 && !d.faulty; count-- {
+			v.elements = append(v.elements, d.value(r, depth+1))
 		}
 	}
 	return v
