@@ -101,7 +101,8 @@ func (r *remote) command(name string) *store.Call { return r.client.NewCall(name
 func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Duration, want int) ([]int64, error) {
 	integers, err := call.Wait(ctx, r.epoch.Add(deadline))
 	switch {
-	case err == nil && len(integers) != want:
+	case err == nil && len(integers) == want:
+	case err == nil:
 		err = fmt.Errorf("limiter: the store answers %s with %d integers, not %d", call.Args[0], len(integers), want)
 		r.log.rejected(r.now(), err)
 	case call.Triples > 0 && errors.Is(err, ErrUnsupported):
@@ -114,9 +115,9 @@ func (r *remote) wait(ctx context.Context, call *store.Call, deadline time.Durat
 	case call.Args[0] == "CL.PTHROTTLE" && errors.Is(err, ErrUnsupported):
 		// The caller may get by with an older command.
 	case outbox.Handles(call, err):
-	case err != nil && store.NoRoom(err):
+	case store.NoRoom(err):
 		r.log.noRoom(r.now(), err)
-	case err != nil && store.Rejected(err):
+	case store.Rejected(err):
 		r.rejected.Note(policyError(err), r.now())
 		r.log.rejected(r.now(), err)
 	}

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -77,7 +78,10 @@ func (c *conn) begin(s *socket, stream net.Conn) error {
 	c.interrupt = func() { _ = stream.SetReadDeadline(time.Unix(1, 0)) } // a closed stream needs none
 	c.state.Store(connOpen)
 	if len(c.queue) > 0 {
-		c.queuedSince = time.Now()
+		c.collected, c.queuedSince = true, time.Now()
+	}
+	if c.pending > 0 && !slices.ContainsFunc(c.queue, (*Call).expectsReply) { // so nothing would end the silence
+		c.peer.noteReply()
 	}
 	c.passOnReadingLocked()
 	c.writeAndUnlock()

@@ -3,7 +3,9 @@ package store
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net"
+	"os"
 	"regexp"
 	"strconv"
 	"time"
@@ -136,6 +138,8 @@ func (c *conn) receive(stream net.Conn) (value, error) {
 		switch reply, err := c.input.next(); {
 		case err != nil:
 			return value{}, err
+		case reply == nil && errors.Is(readErr, os.ErrDeadlineExceeded):
+			return value{}, errNoGreeting
 		case reply == nil && readErr != nil:
 			return value{}, readErr
 		case reply == nil:

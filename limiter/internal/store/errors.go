@@ -10,12 +10,13 @@ var (
 	// ErrUnsupported is wrapped by the error for a command that the server does not know.
 	ErrUnsupported = errors.New("limiter: the store lacks a command")
 
-	errNoReply   = errors.New("no reply within the timeout")
-	errQueueFull = errors.New("too many commands are pending")
-	errClosed    = errors.New("the connection is closed")
-	errDead      = errors.New("the connection has stopped answering")
-	errUnasked   = errors.New("the server has sent a reply to no command")
-	errReply     = errors.New("unexpected reply")
+	errNoReply    = errors.New("no reply within the timeout")
+	errQueueFull  = errors.New("too many commands are pending")
+	errClosed     = errors.New("the connection is closed")
+	errNoGreeting = errors.New("no reply to the handshake within the timeout for connecting")
+	errDead       = errors.New("the connection has stopped answering")
+	errUnasked    = errors.New("the server has sent a reply to no command")
+	errReply      = errors.New("unexpected reply")
 )
 
 // A ReplyError is an error reply of the server.

@@ -24,6 +24,8 @@ const (
 	finished
 )
 
+func (c *Call) expectsReply() bool { return !c.internal && c.stage != dropped }
+
 // submit queues a call, unless isFull objects to the number that are pending. It does not block.
 func (c *conn) submit(call *Call, isFull func(pending int) bool) (accepted bool) {
 	c.mu.Lock()

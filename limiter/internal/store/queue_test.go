@@ -126,3 +126,27 @@ func TestNoticeIsReadAfterAFailedWrite(t *testing.T) {
 		}
 	})
 }
+
+func TestCallsThatWaitedForTheConnection(t *testing.T) {
+	for _, haveLeft := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n, _ := nodeOverPipe(t)
+			c, want := n.client.newConn(n.peer), maxBatch+1
+			defer c.close()
+			n.conn.Store(c)
+			for range want {
+				if call := start(t, n, "GET"); haveLeft {
+					c.abandon(call)
+					want = 0
+				}
+			}
+			time.Sleep(time.Second)
+			client, server := testpipe.New(1 << 20)
+			s := newSocket(client)
+			c.begin(s, s)
+			if got := commandsAt(server); got != want || n.isSilent() == haveLeft {
+				t.Errorf("have left %t: %d commands were written, want %d; silent is %t", haveLeft, got, want, n.isSilent())
+			}
+		})
+	}
+}
