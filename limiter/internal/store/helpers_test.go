@@ -50,6 +50,14 @@ func nodeOverPipe(t *testing.T) (*node, *testpipe.End) {
 	return nodeOver(t, client), server
 }
 
+// setReading pretends that the node's connection has a reader, or ends that.
+func setReading(n *node, reading bool) {
+	c := n.conn.Load()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.reading = reading
+}
+
 // start starts a call that bypasses the breaker.
 func start(t *testing.T, n *node, words ...string) *Call {
 	t.Helper()

@@ -66,6 +66,7 @@ type echo struct {
 	cancelAtByte int
 
 	cancelledAt time.Time
+	answeredAt  time.Time
 	runs        int
 	wantRuns    int
 }
@@ -157,6 +158,7 @@ func (s *erraticStore) answer(server io.Writer, random *rand.Rand, args []string
 	io.WriteString(server, reply[:cut])
 	e.cancel()
 	io.WriteString(server, reply[cut:])
+	s.locked(func() { e.answeredAt = time.Now() })
 }
 
 // call makes one call, which leaves at a random point or stays for its reply.
@@ -199,12 +201,17 @@ func (s *erraticStore) call(random *rand.Rand) {
 	integers, err := call.Wait(ctx, started.Add(timeout))
 
 	// A command that was written at the last moment, or a reply that has just arrived, moves a deadline a little.
-	latest := waiting.Add(timeout + timerSlack + recheckInterval + defaultMaxPending*recheckPerCall/10)
+	latest := waiting.Add(timeout + testTimeout)
 	s.locked(func() {
-		if !e.cancelledAt.IsZero() {
-			latest = slices.MaxFunc([]time.Time{e.cancelledAt, waiting}, time.Time.Compare)
+		for _, at := range []time.Time{e.cancelledAt, e.answeredAt} {
+			if !at.IsZero() && at.Before(latest) {
+				latest = at
+			}
 		}
 	})
+	if latest.Before(waiting) {
+		latest = waiting
+	}
 	if late := time.Since(latest); late > 0 {
 		s.t.Errorf("call %d has left %v late, with %v", id, late, err)
 	}

@@ -114,12 +114,12 @@ func TestNoticeIsReadAfterAFailedWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, server := nodeOverPipe(t)
 		answered := start(t, n, "CL.PDEBIT")
-		n.conn.Load().reading = true // by a goroutine that has no CPU
+		setReading(n, true) // by a goroutine that has no CPU
 		io.WriteString(server, ":1\r\n"+closingNotice)
 		server.Close()
 		refused := start(t, n, "CL.PDEBIT")
 		time.Sleep(testTimeout)
-		n.conn.Load().reading = false
+		setReading(n, false)
 		n.conn.Load().poll()
 		if answered.err != nil || refused.writtenAt.IsZero() || !refused.unwritten {
 			t.Errorf("the first call got %v, and the second %+v", answered.err, refused)

@@ -19,9 +19,9 @@ func TestNothingIsWrittenToAClosedIdleSocket(t *testing.T) {
 		client.Read(make([]byte, 1)) // until the close has arrived
 		n := nodeOver(t, client)
 		c := n.conn.Load()
-		c.reading = hasReader
+		setReading(n, hasReader)
 		call := start(t, n, "CL.PDEBIT")
-		c.reading = false
+		setReading(n, false)
 		c.wait(t.Context(), call, time.Now().Add(time.Minute))
 		if !call.writtenAt.IsZero() || !call.unwritten || n.peer.hungUp.Load() == nil {
 			t.Errorf("with a reader %t: got %+v; the hang-up was at %v", hasReader, call, n.peer.hungUp.Load())

@@ -103,7 +103,7 @@ func TestUnreadReplyIsNoTimeout(t *testing.T) {
 				}
 			}
 			if hasSlowReader {
-				c.reading = true
+				setReading(n, true)
 				time.AfterFunc(10*testTimeout, func() {
 					c.mu.Lock()
 					defer c.mu.Unlock()
