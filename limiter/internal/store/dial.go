@@ -69,7 +69,7 @@ func (c *conn) open(addr string, g greeting) error {
 func (c *conn) dial(addr string) (s *socket, stream net.Conn, err error) {
 	o := &c.client.options
 	dialer := net.Dialer{KeepAlive: keepAlive}
-	stream, err = o.Target.DialOver(c.lifetime, o.ConnectTimeout, addr, o.TLSConfig, func(ctx context.Context) (conn net.Conn, err error) {
+	open := func(ctx context.Context) (conn net.Conn, err error) {
 		if o.Dial != nil {
 			conn, err = o.Dial(addr)
 		} else {
@@ -80,7 +80,8 @@ func (c *conn) dial(addr string) (s *socket, stream net.Conn, err error) {
 		}
 		s = newSocket(conn)
 		return s, nil
-	})
+	}
+	stream, err = o.Target.DialOver(c.lifetime, o.ConnectTimeout, addr, o.TLSConfig, open)
 	return s, stream, err
 }
 

@@ -131,7 +131,8 @@ func (n *node) sleep(d time.Duration) bool {
 // replaceConn makes a connection, which takes the place of the present one if it works.
 func (n *node) replaceConn() { n.connect(n.client.newConn(n.peer)) }
 
-// connect opens c, and makes it the node's connection. Until that has worked once, the node accepts no calls.
+// connect opens c, and makes it the node's connection. If the first attempt fails, the node refuses calls until
+// one has worked.
 func (n *node) connect(c *conn) {
 	err := n.open(c)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 )
 
 // The sockets never block, so these calls do not tell the scheduler. In a process that is otherwise idle, that
-// would wake the runtime's monitor thread for each command, and add a sixth to the time of a call.
+// would wake the runtime's monitor thread for each command, and make a lone call about 15% slower.
 
 func sysRead(fd int, b []byte) (int, error) { return rawTransfer(unix.SYS_RECVFROM, fd, b, 0) }
 
