@@ -10,6 +10,7 @@ from cellserver import Limiter, Rule, _limiter
 from cellserver._call import wake
 from cellserver._login import LoginRecord
 from cellserver._renewals import Renewals
+from cellserver._resp import decode, encode
 
 
 class Simulation:
@@ -58,7 +59,7 @@ class Simulation:
     def submit(self, call):
         def execute():
             self.now += 1e-8
-            self.loop.call_later(self.round_trip / 2, answer, self.reply(*call.words))
+            self.loop.call_later(self.round_trip / 2, answer, self.reply(*words_of(call)))
 
         def answer(reply):
             call.finish(reply)
@@ -125,6 +126,11 @@ class Simulation:
         if take:
             self.keys[key], left = after, left - cost
         return [0, size, int(left), -1, 0]
+
+
+def words_of(call):
+    [words], _ = decode(encode(call.words))
+    return [int(word) if word.lstrip(b"-").isdigit() else word.decode() for word in words]
 
 
 def policy_reply(name, rule, answer):

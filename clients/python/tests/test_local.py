@@ -19,6 +19,13 @@ def decide(local, *limits, at=0, key=b"a", least=0, charge=None, age=0):
     return local.decide(wanted, NOON + at, StoreError(), charge is not None)
 
 
+def remember(local, limit, at=0):
+    wait_ms = -1 if limit.retry_after is None else limit.retry_after * 1000
+    figures = limit.exceeded, limit.rule.burst, limit.remaining, wait_ms, limit.reset_after * 1000
+    which = b"a", limit.name, limit.rule.key_suffix, 0
+    local.remember(which, limit.rule, figures, limit.cost, NOON + at)
+
+
 def admitted(local, limit, **options):
     return sum(decide(local, limit, **options).allowed for _ in range(200))
 
@@ -33,7 +40,7 @@ def test_a_bucket_refills_at_its_rate():
 
 def test_a_window_keeps_what_was_left_until_it_ends():
     local, limit = Local(1, 10), status("100/day@Europe/Berlin")
-    local.remember(b"a", [status("100/day@Europe/Berlin", remaining=3)], 0, NOON)
+    remember(local, status("100/day@Europe/Berlin", remaining=3))
     assert admitted(local, limit, at=3600) == 3
     assert decide(local, limit, at=3600).retry_after == 10 * 3600
     assert [admitted(local, limit, at=at) for at in (11 * 3600 - 1, 11 * 3600)] == [0, 100]
@@ -46,7 +53,7 @@ def test_a_refusal_lasts_for_its_wait(rule, wait, start):
     local = Local(1, 10)
     reset = {"5/15m": wait + 720, "5/15m log": 900, "5/15m sliding": 1800 - start}[rule]
     refusal = status(rule, exceeded=True, retry_after=wait, reset_after=reset)
-    local.remember(b"a", [refusal], 0, NOON + start)
+    remember(local, refusal, at=start)
     assert [admitted(local, status(rule), at=start + at) for at in (wait - 1, wait)] == [0, 1]
 
 
@@ -64,13 +71,13 @@ def test_logs_and_sliding_counters_count_as_themselves(rule, wait):
 def test_an_answer_does_not_undo_the_local_count():
     local, limit = Local(1, 10), status("9/1h")
     for want in 4, 0:
-        local.remember(b"a", [status("9/1h", remaining=4, reset_after=2000)], 0, NOON)
+        remember(local, status("9/1h", remaining=4, reset_after=2000))
         assert admitted(local, limit) == want
 
 
 def test_a_share_applies_to_what_was_left_and_to_the_rate():
     local, limit = Local(1 / 3, 10), status("90/1m")
-    local.remember(b"a", [status("90/1m", remaining=30, reset_after=40)], 0, NOON)
+    remember(local, status("90/1m", remaining=30, reset_after=40))
     assert [admitted(local, limit, at=at) for at in (0, 10, 999)] == [10, 5, 30]
     assert admitted(local, status("90/1m", cost=80), at=9999) == 1
 

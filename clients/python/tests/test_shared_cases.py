@@ -19,9 +19,11 @@ from cellserver import (
     address_key,
     response_headers,
 )
-from cellserver._commands import check_words, read
+from cellserver._commands import check_command
 from cellserver._http import refusal
 from cellserver._local import Local
+from cellserver._replies import read
+from cellserver._resp import decode
 from cellserver._rule import _warn_once
 from cellserver._triples import make_triples
 
@@ -66,9 +68,9 @@ def test_invalid_rule(text):
 def test_stored_key(case, server):
     key, limit = case["key"].encode() * case.get("repeat", 1), Limit(case["name"], case["rule"])
     for limits, unit in ([limit], "milliseconds"), ([limit, Limit("b", "1/1s")], "seconds"):
-        words = check_words(make_triples(b"rl:", key, limits))
+        [words], _ = decode(check_command(make_triples(b"rl:", key, limits))[1])
         assert words[1].decode() == case["stored"]
-        assert " ".join(map(str, words[2:5])).upper() == case[unit].upper()
+        assert b" ".join(words[2:5]).decode().upper() == case[unit].upper()
         assert server.call(*words)[0] in (0, 1)
 
 

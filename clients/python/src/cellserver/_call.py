@@ -15,7 +15,7 @@ from typing import Any
 
 from ._errors import NotRun, Unanswered
 from ._report import log
-from ._resp import Words
+from ._resp import Command
 
 
 class Call:
@@ -53,7 +53,7 @@ class Call:
     _waiter: Any = None  # a lock to release or a future to complete
     _callbacks: list[Callable[[], None]] | None = None  # at most one; whoever pops it runs it
 
-    def __init__(self, words: Words, key: bytes = b"") -> None:
+    def __init__(self, words: Command, key: bytes = b"") -> None:
         self.words = words
         self.key = key  # whose hash slot it goes to
 

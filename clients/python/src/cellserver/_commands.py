@@ -1,46 +1,75 @@
-"""How the commands that decide are written, and how their replies are read."""
+"""How the commands that decide are written, and what their error replies mean."""
 
-import math
 import re
 from collections.abc import Sequence
-from contextlib import suppress
-from dataclasses import replace
 from typing import Any
 
-from ._decision import Decision, FailureMode, Status
 from ._errors import Rejected
-from ._local import PLACE_RETRY, Local, blocked
-from ._policies import Terms
-from ._resp import Words
-from ._rule import Rule, read_policy_rule
-from ._triples import PolicyTriple, RuleTriple, Triple
+from ._triples import PolicyTriple, Triple
 
-_FAILURE_MODES: dict[bytes, FailureMode] = {b"open": "open", b"closed": "closed"}
 _REJECTED_POLICY = re.compile(r"(?:ERR unknown|the) policy '(.*)'")
-_OVER_LIMIT, _BLOCKED = 1, 2
-_RULE, _ASSIGNED, _BAN_MS, _TRIPLE = 2, 10, 11, 12  # indexes in a limit of a reply
+
+# Templates for encoded words. A word that varies takes two values: its length, and itself.
+_CHECK = b"*%d\r\n$8\r\nCL.CHECK\r\n$%d\r\n%b\r\n"
+_PTHROTTLE = b"*6\r\n$12\r\nCL.PTHROTTLE\r\n"
+_MTHROTTLE = b"*%d\r\n$12\r\nCL.MTHROTTLE\r\n"
+_MCHECK = b"*%d\r\n$9\r\nCL.MCHECK\r\n"
+_RESERVE = b"*%d\r\n$10\r\nCL.RESERVE\r\n$%d\r\n%b\r\n$%d\r\n%b\r\n"
+_SETTLE = b"*%d\r\n$9\r\nCL.SETTLE\r\n$%d\r\n%b\r\n$%d\r\n%b\r\n$%d\r\n%b\r\n"
 
 
-def check_words(triples: Sequence[Any]) -> Words:
-    """Return the check that every release has, for one caller's rules or one caller's policies."""
+def check_command(triples: Sequence[Any]) -> tuple[str, bytes]:
+    """Return the check that every release has, for one caller's rules or one caller's policies.
+
+    Its name comes first, and tells how to read the reply.
+    """
     first = triples[0]
-    words: Words
     if isinstance(first, PolicyTriple):
-        words = "CL.CHECK", first.caller
-        for triple in triples:
-            words += triple.argument, triple.cost
-    elif len(triples) == 1:
-        words = "CL.PTHROTTLE", first.caller, *first.rule.arguments(1), first.quantity
-    else:
-        words = ("CL.MTHROTTLE",)
-        for triple in triples:
-            words += triple.caller, *triple.rule.arguments(1000), triple.quantity
-    return words
+        command = _CHECK % (2 + 2 * len(triples), len(first.caller), first.caller)
+        for t in triples:
+            cost = b"%d" % t.cost
+            command += b"%b$%d\r\n%b\r\n" % (t.form.word, len(cost), cost)
+        return "CL.CHECK", command
+    if len(triples) == 1:
+        words = _part(first.caller, first.form.in_milliseconds, first.quantity)
+        return "CL.PTHROTTLE", _PTHROTTLE + words
+    command = _MTHROTTLE % (1 + 5 * len(triples))
+    for t in triples:
+        command += _part(t.caller, t.form.in_seconds, t.quantity)
+    return "CL.MTHROTTLE", command
 
 
-def triple_words(triples: Sequence[Triple]) -> Words:
-    """Return the end of a CL.MCHECK or CL.RESERVE."""
-    return tuple(word for triple in triples for word in triple.words(triple.quantity))
+def mcheck_command(triples: Sequence[Triple]) -> bytes:
+    return _with_triples(_MCHECK % (1 + 3 * len(triples)), triples)
+
+
+def reserve_command(ticket: str, ttl_ms: int, triples: Sequence[Triple]) -> bytes:
+    name, ttl = ticket.encode(), b"%d" % ttl_ms
+    start = _RESERVE % (3 + 3 * len(triples), len(name), name, len(ttl), ttl)
+    return _with_triples(start, triples)
+
+
+def settle_command(
+    ticket: str, ttl_ms: int, age_ms: int, lines: Sequence[tuple[Triple, int, int]]
+) -> bytes:
+    """Each line has a triple, its estimate and its cost."""
+    name, ttl, age = ticket.encode(), b"%d" % ttl_ms, b"%d" % age_ms
+    command = _SETTLE % (4 + 3 * len(lines), len(name), name, len(ttl), ttl, len(age), age)
+    for triple, _, cost in lines:
+        command += _part(triple.caller, triple.form.word, cost)
+    return command
+
+
+def _with_triples(command: bytes, triples: Sequence[Triple]) -> bytes:
+    for triple in triples:
+        command += _part(triple.caller, triple.form.word, triple.quantity)
+    return command
+
+
+def _part(caller: bytes, limit: bytes, tokens: int) -> bytes:
+    """Encode a caller and its tokens, around the words of a limit that are encoded already."""
+    cost = b"%d" % tokens
+    return b"$%d\r\n%b\r\n%b$%d\r\n%b\r\n" % (len(caller), caller, limit, len(cost), cost)
 
 
 def lacks_command(outcome: Any) -> bool:
@@ -82,146 +111,3 @@ def rejects_for_good(outcome: Any, triple: Triple) -> bool:
 
 def _is_rejected(outcome: Any, text: str) -> bool:
     return isinstance(outcome, Rejected) and text in str(outcome)
-
-
-def leases(reply: Any) -> dict[str, float]:
-    """Return the shortest lease, in seconds, of each policy in which a reply shows places."""
-    shortest: dict[str, float] = {}
-    with suppress(AttributeError, LookupError, TypeError, ValueError):  # it is an error, or garbled
-        for answer in reply[3]:
-            if b" concurrent" in answer[_RULE]:
-                policy, lease = answer[0].decode(), read_policy_rule(answer[_RULE].decode()).period
-                shortest[policy] = min(lease, shortest.get(policy, lease))
-    return shortest
-
-
-def read(
-    command: object, triples: Sequence[Any], reply: Any, charged: bool, local: Local, now: float
-) -> Decision:
-    """Return the decision in the reply to a command, and remember it for an outage."""
-    if command == "CL.PTHROTTLE" or command == "CL.PDEBIT":
-        status = _rule_status(triples[0], reply, charged, 1)
-        if triples[0].unlimited:
-            local.remember(triples[0].identity, [status], 0, now)
-            return Decision(True)
-        decision = Decision(not status.exceeded, (status,), status, status.retry_after)
-    elif command == "CL.MTHROTTLE":
-        refused, decisive, wait_ms, answers = reply
-        limits = [_rule_status(t, a, charged, 1000) for t, a in zip(triples, answers, strict=True)]
-        if refused:  # this wait is not rounded to seconds
-            limits[decisive] = replace(limits[decisive], retry_after=_seconds(wait_ms, 1))
-        decision = Decision(not refused, tuple(limits), limits[decisive], _seconds(wait_ms, 1))
-    else:
-        return _read_limits(triples, reply, charged, local, now)
-    local.remember(triples[0].identity, decision.limits, 0, now)
-    return decision
-
-
-def _seconds(wait: int, unit_ms: int) -> float | None:
-    return None if wait < 0 else max(wait, 1) * unit_ms / 1000
-
-
-def _rule_status(triple: RuleTriple, answer: Any, charged: bool, unit_ms: int) -> Status:
-    limited, _, remaining, wait, reset = answer
-    return Status(
-        triple.name,
-        triple.rule,
-        0 if charged else triple.cost,
-        triple.limit.fail,
-        "store",
-        bool(limited),
-        max(remaining, 0),
-        _seconds(wait, unit_ms),
-        reset * unit_ms / 1000,
-        triple.key,
-    )
-
-
-def _policy_status(triple: PolicyTriple, rule: Rule, answer: Any, charged: bool) -> Status:
-    _, name, _, fail, _, limited, limit, remaining, retry, reset = answer[:10]
-    cost, wait = triple.cost, _seconds(retry, 1)
-    if not limit:  # a count of 0 is sent as 1, which every client can read
-        rule, reset = replace(rule, count=0, burst=0), 0
-    if rule.algorithm == "concurrent":  # the reply has the ends of leases, which tell nothing
-        cost, wait, reset = 1, wait and min(wait, PLACE_RETRY), 0
-    return Status(
-        f"{triple.name}/{name.decode()}",
-        rule,
-        0 if charged else cost,
-        _FAILURE_MODES.get(fail, "local"),
-        "store",
-        bool(limited),
-        max(remaining, 0),
-        wait,
-        reset / 1000,
-        triple.key,
-    )
-
-
-class _Standing:
-    """What a reply says of one policy and its caller."""
-
-    __slots__ = ("assigned", "ban", "blocked", "limits", "rules")
-
-    def __init__(self) -> None:
-        self.limits: list[Status] = []
-        self.rules: list[Rule] = []
-        self.assigned = False
-        self.blocked = False
-        self.ban = 0.0  # the seconds of one that this call has started
-
-
-def _read_limits(
-    triples: Sequence[Triple], reply: Any, charged: bool, local: Local, now: float
-) -> Decision:
-    """Read the reply of CL.CHECK, which CL.CHARGE and the commands with triples share."""
-    verdict, index, wait_ms, answers = reply[:4]
-    wait = _seconds(wait_ms, 1)
-    standings = {triple: _Standing() for triple in triples if isinstance(triple, PolicyTriple)}
-    by_name = {triple.name: triple for triple in standings}
-    limits, decisive, deciding = [], None, None
-    for i, answer in enumerate(answers):
-        has_index = len(answer) > _TRIPLE
-        triple = triples[answer[_TRIPLE]] if has_index else by_name[answer[0].decode().lower()]
-        shadow = answer[4]
-        if isinstance(triple, RuleTriple):
-            status = _rule_status(triple, answer[5:10], charged, 1)
-            local.remember(triple.identity, [status], 0, now)
-        else:
-            standing = standings[triple]
-            standing.assigned |= bool(answer[_ASSIGNED])
-            standing.blocked |= answer[_BAN_MS] < 0
-            if shadow:
-                with suppress(ValueError):  # a rule of a later release must not spoil the decision
-                    standing.rules.append(read_policy_rule(answer[_RULE].decode()))
-                continue
-            rule = read_policy_rule(answer[_RULE].decode())
-            status = _policy_status(triple, rule, answer, charged)
-            standing.rules.append(rule)
-            standing.limits.append(status)
-            standing.ban = max(standing.ban, answer[_BAN_MS] / 1000)
-        if not shadow:
-            limits.append(status)
-            if i == index:
-                decisive, deciding = status, triple
-
-    blocked_until = now + (wait or math.inf) if verdict == _BLOCKED else 0.0
-    barred = []
-    if blocked_until:  # a ban names its limit, and only a reply with triples marks a block
-        marked = [triple for triple, standing in standings.items() if standing.blocked]
-        barred = ([deciding] if deciding else []) + marked or list(standings)
-    for triple, standing in standings.items():
-        end, banned = (now + standing.ban, True) if standing.ban else (0.0, False)
-        if triple in barred:
-            end, banned = blocked_until, deciding is triple and not standing.blocked
-        own = standing.assigned or not standing.rules  # an exempt caller has none
-        local.remember(triple.identity, standing.limits, 1, now)
-        terms = Terms(standing.limits, standing.rules, own, end, banned)
-        local.policies.remember(triple, terms)
-    if blocked_until:
-        return blocked(barred[0], wait, None)
-    if wait and decisive and decisive.rule and decisive.rule.algorithm == "concurrent":
-        # Its wait was shortened, so another limit's may be the longest now.
-        decisive = max((s for s in limits if s.exceeded), key=lambda s: s.retry_after or math.inf)
-        wait = max(decisive.retry_after or 0, *(each.ban for each in standings.values())) or None
-    return Decision(verdict == 0, tuple(limits), decisive, wait)

@@ -1,10 +1,11 @@
 """What a call asks for, and what it is told."""
 
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
-from typing import Literal
+from functools import lru_cache
+from typing import TYPE_CHECKING, Any, Literal
 from uuid import UUID
 
 from ._errors import StoreError
@@ -13,6 +14,12 @@ from ._rule import MAX_TOKENS, Rule, is_concurrent, read_policy_rule
 Key = str | bytes | int | UUID
 FailureMode = Literal["local", "open", "closed"]
 Source = Literal["store", "local", "fail_open", "fail_closed"]
+
+# A limit's five integers in the reply of CL.PTHROTTLE: whether it refuses, its size, the tokens
+# that remain, and the milliseconds until a retry and until its reset.
+Figures = Sequence[int]
+
+MAX_POLICY_LENGTH = 256  # with its plan
 
 _MAX_LIMITS = 64  # in one command
 _MAX_AGE = 10**9  # seconds, as on the server; a Unix time that is passed by mistake is larger
@@ -93,10 +100,10 @@ def _validate_options(limit: Limit | Policy) -> None:
 
 def to_bytes(key: Key, what: str = "a key") -> bytes:
     if isinstance(key, str):
-        return key.encode(errors="surrogatepass")
+        return key.encode("utf-8", "surrogatepass")
     if isinstance(key, bytes):
         return key
-    if not isinstance(key, int | UUID) or isinstance(key, bool):
+    if not isinstance(key, (int, UUID)) or isinstance(key, bool):
         raise TypeError(f"{what} must be a str, bytes, an int or a UUID, not {type(key).__name__}")
     return str(key).encode()
 
@@ -124,11 +131,19 @@ def validate_age(ago: float | timedelta) -> int:
     return round(seconds * 1000)
 
 
+def _policy(name: str) -> Policy:
+    is_short = type(name) is str and len(name) <= MAX_POLICY_LENGTH
+    return _cached_policy(name) if is_short else Policy(name)
+
+
+_cached_policy = lru_cache(maxsize=1024)(Policy)
+
+
 def validate_limits(
     given: Sequence[Limit | Policy | str], key: Key | None = None
 ) -> list[Limit | Policy]:
     """Return the limits and policies of one call. `key` is the call's, once that is known."""
-    limits = [each if isinstance(each, (Limit, Policy)) else Policy(each) for each in given]
+    limits = [each if isinstance(each, (Limit, Policy)) else _policy(each) for each in given]
     if not 1 <= len(limits) <= _MAX_LIMITS:
         raise ValueError(f"a call needs from 1 to {_MAX_LIMITS} limits or policies")
     if len(limits) == 1:
@@ -175,8 +190,29 @@ class Status:
         return self.remaining / max(self.rule.burst, 1)
 
 
+def stored_status(
+    name: str, rule: Rule, cost: int, fail: FailureMode, figures: Figures, key: Key | None
+) -> Status:
+    """Return the status of a limit that the store has decided."""
+    limited, _, remaining, wait_ms, reset_ms = figures
+    left, wait = max(remaining, 0), retry_after(wait_ms)
+    return Status(name, rule, cost, fail, "store", bool(limited), left, wait, reset_ms / 1000, key)
+
+
+def retry_after(wait_ms: int) -> float | None:
+    return None if wait_ms < 0 else max(wait_ms, 1) / 1000
+
+
+class _Deferrable:
+    """Gives Decision a slot that is no field, so that comparing, copying and pickling ignore it."""
+
+    __slots__ = ("_source",)
+
+    _source: tuple[Callable[..., Decision], tuple[Any, ...]]
+
+
 @dataclass(frozen=True, slots=True)
-class Decision:
+class Decision(_Deferrable):
     """The answer to one call. It is true if the call is allowed."""
 
     allowed: bool
@@ -195,6 +231,38 @@ class Decision:
         if self.allowed:
             return 200
         return 429 if self.decisive and self.decisive.exceeded else 503
+
+    if not TYPE_CHECKING:  # a type checker would accept any attribute
+
+        def __getattr__(self, name):
+            """Fill in the fields that `deferred` has left out, at the first use of one."""
+            if name in _DEFERRED_FIELDS:
+                build, arguments = self._source
+                whole = build(*arguments)
+                for field, set_field in _DEFERRED_FIELDS.items():
+                    set_field(self, getattr(whole, field))
+            return object.__getattribute__(self, name)
+
+
+# The slots' own setters, which a frozen class does not guard.
+_set_source = vars(_Deferrable)["_source"].__set__
+_set_allowed = vars(Decision)["allowed"].__set__
+_set_error = vars(Decision)["error"].__set__
+_DEFERRED_FIELDS = {
+    name: vars(Decision)[name].__set__ for name in ("limits", "decisive", "retry_after", "blocked")
+}
+
+
+def deferred(allowed: bool, build: Callable[..., Decision], *arguments: Any) -> Decision:
+    """Return a decision of the store, and leave its details to `build` until somebody reads them.
+
+    `build` must not raise, and must give an equal decision whenever and however often it runs.
+    """
+    decision = object.__new__(Decision)
+    _set_allowed(decision, allowed)
+    _set_error(decision, None)
+    _set_source(decision, (build, arguments))
+    return decision
 
 
 class Refused(Exception):

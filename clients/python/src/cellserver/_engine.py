@@ -8,13 +8,7 @@ from weakref import ReferenceType, WeakSet
 
 from ._call import Call, Steps, run
 from ._charge import Charge
-from ._commands import (
-    lacks_command,
-    leases,
-    needs_reserve,
-    read,
-    rejected_policy,
-)
+from ._commands import lacks_command, needs_reserve, rejected_policy
 from ._decision import Decision, Status
 from ._errors import StoreError, concurrent_error, store_error
 from ._lines import Lines
@@ -24,8 +18,9 @@ from ._place_lines import PlaceLines
 from ._process import monotonic, start_thread, uptime
 from ._rejections import Rejections
 from ._renewals import Renewals
+from ._replies import leases, read
 from ._report import Reporter, log
-from ._resp import Words
+from ._resp import Words, with_word
 from ._settlement import Settlement
 from ._store import Store
 from ._successors import Successors
@@ -89,19 +84,19 @@ class Engine:
         timeout = min((deadline - monotonic()) / 2, _MAX_WAITING_TIMEOUT)
         return max(timeout - DEFAULT_TIMEOUT, 0) if self._default_timeout else 0
 
-    def ask(self, words: Words, triples: Sequence[Triple], deadline: float | None) -> Steps[Call]:
-        """Send a command that decides, and return its call once that is done.
+    def ask(self, command: bytes, triples: Sequence[Triple], deadline: float | None) -> Call:
+        """Send a command that decides. Its call is to be waited for, unless there is no store.
 
         `deadline` is the monotonic time until which a waiting call tries, and None for any other.
         Such a call expects to be refused, so it must start no ban.
         """
-        no_ban = deadline is not None and any(isinstance(t, PolicyTriple) for t in triples)
-        call = Call((*words, "NOBAN") if no_ban else words, triples[0].caller)
+        if deadline is not None and any(isinstance(t, PolicyTriple) for t in triples):
+            command = with_word(command, "NOBAN")
+        call = Call(command, triples[0].caller)
         if deadline is not None:
             call.grace = self.grace(deadline)
         if self.store:
             self.store.submit(call)
-            yield call
         return call
 
     def conclude(

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from ._counters import ROUNDING, Answer, Counter, new_counter, still_counting
-from ._decision import Decision, Source, Status
+from ._decision import Decision, Figures, Source, Status, stored_status
 from ._errors import StoreError, concurrent_error
 from ._policies import PolicyMemory
 from ._rule import Rule
@@ -41,18 +41,18 @@ class Local:
         self._lock = threading.RLock()  # the garbage collector may settle at any point
         # Answers are apart from local counts, so that a store which answers now and then does not
         # undo what was counted here in between.
-        self._answers: Table[_CounterID, Answer] = Table(size)
+        self._answers: Table[_CounterID, tuple[Rule, Figures, int, float]] = Table(size)
         self._counts: Table[_CounterID, Counter] = Table(size)
         self._holders: dict[tuple[bytes, str], set[str]] = {}  # of places, by caller and policy
         self._ids: Table[Hashable, None] = Table(size)  # of the latest charges that had one
         self.policies = PolicyMemory(size)
 
-    def remember(self, key: bytes, limits: Sequence[Status], least: int, now: float) -> None:
+    def remember(
+        self, which: _CounterID, rule: Rule, figures: Figures, need: int, now: float
+    ) -> None:
+        """Keep the store's answer to a call that needed so many tokens of a limit that counts."""
         with self._lock:
-            for status in limits:
-                if status.fail == "local" and (rule := status.rule) and _counts_tokens(rule):
-                    answer = Answer(status, rule, max(status.cost, least), now)
-                    self._answers.put((key, status.name, rule.key_suffix, least), answer)
+            self._answers.put(which, (rule, figures, need, now))
 
     def reset(self, triple: Triple) -> None:
         """Forget a caller's counts, ban and places."""
@@ -207,7 +207,10 @@ class Local:
         """Return the local count, or the store's last answer if that has used more."""
         counter = self._counts.entries.get(which) or new_counter(rule, now)
         counter.advance(rule, now)
-        if answer := self._answers.entries.pop(which, None):
+        if remembered := self._answers.entries.pop(which, None):
+            its_rule, figures, need, at = remembered
+            status = stored_status(which[1], its_rule, need, "local", figures, None)
+            answer = Answer(status, its_rule, need, at)
             answered = new_counter(answer.rule, answer.at)
             answered.resume(answer)
             answered.advance(rule, now)
@@ -222,10 +225,6 @@ def blocked(triple: Triple, wait: float | None, error: StoreError | None) -> Dec
     source: Source = "local" if error else "store"
     status = Status(triple.name, None, triple.cost, "local", source, True, 0, wait, key=triple.key)
     return Decision(False, (status,), status, wait, blocked=True, error=error)
-
-
-def _counts_tokens(rule: Rule) -> bool:
-    return rule.count > 0 and rule.algorithm != "concurrent"
 
 
 def _closed_if_local(status: Status) -> Status:

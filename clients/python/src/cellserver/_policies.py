@@ -39,9 +39,10 @@ class PolicyMemory:
     def remember(self, triple: PolicyTriple, terms: Terms) -> None:
         with self._lock:
             self._identities.put((triple.identity, triple.name), terms)
+            if self._plans.entries.get(triple.form.plan) is not terms:
+                self._note(terms.limits)
             if not terms.assigned:
-                self._plans.put(triple.argument.lower(), terms)
-            self._note(terms.limits)
+                self._plans.put(triple.form.plan, terms)
 
     def recall(self, triple: PolicyTriple, *, places: bool = False) -> Terms:
         """Return the identity's assigned terms, or else its plan's, its last, or empty ones.
@@ -50,7 +51,7 @@ class PolicyMemory:
         """
         with self._lock:
             terms = self._identities.entries.get((triple.identity, triple.name))
-            plan = self._plans.entries.get(triple.argument.lower())
+            plan = self._plans.entries.get(triple.form.plan)
         if plan and not terms:
             terms = Terms(plan.limits, plan.rules, False)
         elif plan and terms and not terms.assigned:
@@ -60,6 +61,7 @@ class PolicyMemory:
     def limits(self, triple: PolicyTriple, *, places: bool, has_url: bool) -> Sequence[Status]:
         """Return the limits to decide by in this process, which may be the fallback."""
         if (terms := self.recall(triple, places=places)) is not _UNKNOWN:
+            self._note(terms.limits)
             return terms.limits
         policy = triple.limit
         fallback = policy.fail if has_url and policy.fail != "local" else policy.fallback
@@ -87,6 +89,8 @@ class PolicyMemory:
         """End the identity's ban. Return the name and key suffix of each count that it may have."""
         with self._lock:
             own = self._identities.entries.get((key, policy.base_name))
+            if own:
+                self._note(own.limits)
             if own and own.banned:
                 lifted = own._replace(blocked_until=0.0, banned=False)
                 self._identities.put((key, policy.base_name), lifted)

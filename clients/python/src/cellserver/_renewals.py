@@ -7,12 +7,12 @@ import time
 from dataclasses import dataclass, field
 
 from ._call import Call
-from ._commands import leases, rejected_policy, rejects, triple_words
+from ._commands import rejected_policy, rejects, reserve_command
 from ._errors import NotRun, Rejected
 from ._outbox import Outbox
 from ._process import park_if_forked, start_thread, uptime
+from ._replies import leases
 from ._report import Reporter
-from ._resp import Words
 from ._settlement import Line, Settlement
 from ._store import Store
 from ._triples import Triple
@@ -28,7 +28,7 @@ _EARLY = 0.1  # the share of its interval by which a renewal goes early, to join
 class Ticket:
     """A reservation that was sent to the store."""
 
-    words: Words  # its CL.RESERVE
+    command: bytes  # its CL.RESERVE
     caller: bytes
     lifetime: float  # the seconds for which the store certainly keeps it after that command
     ends: float  # the Unix time until which it certainly does
@@ -60,9 +60,9 @@ class Places:
 
     def call(self) -> Call:
         if self.ticket:
-            return Call(self.ticket.words, self.ticket.caller)
-        words = "CL.RESERVE", self.name, RESERVATION_TTL_MS, *triple_words(self.triples)
-        return Call(words, self.triples[0].caller)
+            return Call(self.ticket.command, self.ticket.caller)
+        command = reserve_command(self.name, RESERVATION_TTL_MS, self.triples)
+        return Call(command, self.triples[0].caller)
 
     def note_write(self) -> None:
         if self.renewal and not self.ticket:

@@ -11,13 +11,20 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from ._call import Call, Steps, run_without_waiting
-from ._commands import check_words, crosses_slots, lacks_command, leases, rejects, triple_words
+from ._commands import (
+    check_command,
+    crosses_slots,
+    lacks_command,
+    mcheck_command,
+    rejects,
+    reserve_command,
+)
 from ._decision import Decision
 from ._engine import Engine, switched_off
 from ._errors import NoRoom, NotRun, Rejected, StoreError, concurrent_error
 from ._outbox import Debt
 from ._renewals import RESERVATION_TTL_MS, Places, Ticket, new_ticket_name
-from ._resp import Words
+from ._replies import leases
 from ._settlement import Line, Settlement
 from ._store import key_slot
 from ._triples import PolicyTriple, RuleTriple, Triple, owner
@@ -60,9 +67,12 @@ def check(
         # A policy that the store rejects must not keep it from deciding on the others.
         several, rejections = kind is PolicyTriple and len(triples) > 1, engine.rejections
         if not (several and rejections and any(rejections.of(t, False) for t in triples)):
-            call = yield from engine.ask(check_words(triples), triples, deadline)
+            name, command = check_command(triples)
+            call = engine.ask(command, triples, deadline)
+            if engine.store:
+                yield call
             if not (several and rejections.note(call.outcome)):
-                decision = engine.conclude(call.words[0], triples, call.outcome)
+                decision = engine.conclude(name, triples, call.outcome)
                 if decision.error and decision.allowed:
                     engine.owe(call, triples)
                 return decision
@@ -196,20 +206,23 @@ class Request:
         """Decide on a step by CL.RESERVE or CL.MCHECK, or return the steps to take in its place."""
         engine = self.engine
         step.asked = time.time()
-        words: Words = "CL.MCHECK", *triple_words(step.triples)
         if self._reserving or undoable:
             ttl_ms = RESERVATION_TTL_MS if self._reserving else _CHECK_TTL_MS
-            words = "CL.RESERVE", step.name, ttl_ms, *words[1:]
+            name, command = "CL.RESERVE", reserve_command(step.name, ttl_ms, step.triples)
             lifetime = ttl_ms / 1000 - min(ttl_ms / 10_000, _MAX_MARGIN)
-            step.ticket = Ticket(words, step.triples[0].caller, lifetime, step.asked + lifetime)
-        if engine.lacks(words[0]):
+            step.ticket = Ticket(command, step.triples[0].caller, lifetime, step.asked + lifetime)
+        else:
+            name, command = "CL.MCHECK", mcheck_command(step.triples)
+        if engine.lacks(name):
             return _split(step.triples, self._plain_command, "plain")
         if engine.store and step.ticket:
             step.state = "unconfirmed"
-        step.call = call = yield from engine.ask(words, step.triples, self._deadline)
+        step.call = call = engine.ask(command, step.triples, self._deadline)
+        if engine.store:
+            yield call
         outcome = call.outcome
         if lacks_command(outcome):
-            engine.note_lack(words[0], outcome)
+            engine.note_lack(name, outcome)
             return _split(step.triples, self._plain_command, "plain")
         if crosses_slots(outcome) and len(by_slot := _split(step.triples, _slot, "unsent")) > 1:
             return by_slot  # the first call is planned before the store is known to be a cluster
@@ -221,7 +234,7 @@ class Request:
             outcome = concurrent_error(next(iter(places)))
         if instead := self._without_rejected(step, outcome, "unsent"):
             return instead
-        step.decision = engine.conclude(words[0], step.triples, outcome, self._holder(step))
+        step.decision = engine.conclude(name, step.triples, outcome, self._holder(step))
         if not call.written or isinstance(outcome, Rejected | NoRoom):
             # The store would refuse a settlement as a whole, but takes the charges that it can.
             step.state = "unsent"
@@ -262,12 +275,13 @@ class Request:
             return None
         if not self._reserving:
             step.state = "unsent"  # until it passes: a check that times out may still be charged
-        step.call = call = yield from self.engine.ask(check_words(triples), triples, self._deadline)
+        name, command = check_command(triples)
+        step.call = call = self.engine.ask(command, triples, self._deadline)
+        if self.engine.store:
+            yield call
         if instead := self._without_rejected(step, call.outcome, "plain"):
             return instead
-        step.decision = self.engine.conclude(
-            call.words[0], triples, call.outcome, self._holder(step)
-        )
+        step.decision = self.engine.conclude(name, triples, call.outcome, self._holder(step))
         if not self.engine.store or isinstance(step.decision.error, NotRun | Rejected):
             step.state = "unsent"
         elif not step.decision.error:

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from ._charge import Charge
-from ._commands import rejects
+from ._commands import rejects, settle_command
 from ._decision import Limit
 from ._policies import PolicyMemory
 from ._resp import Words
@@ -74,10 +74,9 @@ class Settlement:
         """The outbox keeps settlements by this."""
         return "CL.SETTLE", self.caller, self.ticket
 
-    def words(self, now: float) -> Words:
+    def words(self, now: float) -> bytes:
         ttl_ms = _ID_TTL_MS if self.has_id else _TTL_MS
-        triples = (word for line in self.lines for word in line.triple.words(line.cost))
-        return "CL.SETTLE", self.ticket, ttl_ms, max(int((now - self.at) * 1000), 0), *triples
+        return settle_command(self.ticket, ttl_ms, max(int((now - self.at) * 1000), 0), self.lines)
 
     def probe(self) -> Words:
         """Return a command that tries the store in its place, and leaves nothing behind."""

@@ -15,7 +15,8 @@ class Table[Key, Value]:
         self._size = size
 
     def put(self, key: Key, value: Value) -> None:
-        self.entries[key] = value
-        self.entries.move_to_end(key)
-        if len(self.entries) > self._size:
-            self.entries.popitem(last=False)
+        entries = self.entries
+        entries[key] = value
+        entries.move_to_end(key)
+        if len(entries) > self._size:
+            entries.popitem(False)

@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from functools import lru_cache
 
 from ._decision import (
+    MAX_POLICY_LENGTH,
     DefaultCost,
     Key,
     Limit,
@@ -16,14 +17,13 @@ from ._decision import (
     validate_cost,
     validate_limits,
 )
-from ._resp import Words
+from ._resp import Words, bulk_strings
 from ._rule import is_concurrent, read_rule
 
 Cost = int | Mapping[str, int]  # a bare number, or numbers by the name of a limit or policy
 
 _MAX_PLAIN_BYTES = 96  # the longest escaped key or name that is stored as text
 _MAX_IDENTITY_BYTES = 1024  # the longest that is sent as it is, and that is kept in memory
-_MAX_POLICY_LENGTH = 256  # with its plan
 
 _SPECIAL_IN_KEY = re.compile(rb"[^!-~]|[%{}]")
 _SPECIAL_IN_NAME = re.compile(rb"[^!-~]|[%{}:]")
@@ -43,28 +43,70 @@ def _escaped(text: bytes, special: re.Pattern[bytes]) -> bytes:
     return _hashed(text)
 
 
-@lru_cache(maxsize=1024)
-def _key_end(name: str, rule: str) -> bytes:
-    escaped = _escaped(to_bytes(name), _SPECIAL_IN_NAME)
-    return b"}:%b:%b" % (escaped, read_rule(rule).key_suffix.encode())
+class _RuleForm:
+    """What all calls with one name and rule have in common."""
+
+    __slots__ = ("in_milliseconds", "in_seconds", "key_end", "key_suffix", "rule", "word")
+
+    def __init__(self, name: str, text: str) -> None:
+        self.rule = rule = read_rule(text)
+        self.key_suffix = rule.key_suffix
+        escaped = _escaped(to_bytes(name), _SPECIAL_IN_NAME)
+        self.key_end = b"}:%b:%b" % (escaped, rule.key_suffix.encode())
+        # The rule, encoded for CL.PTHROTTLE, for CL.MTHROTTLE, and for the commands with triples.
+        self.in_milliseconds = bulk_strings(*rule.arguments(1))
+        self.in_seconds = bulk_strings(*rule.arguments(1000))
+        self.word = bulk_strings(str(rule))
+
+
+class _PolicyForm:
+    """What all calls with one policy and plan have in common."""
+
+    __slots__ = ("argument", "name", "plan", "word")
+
+    def __init__(self, text: str) -> None:
+        self.name = Policy(text).base_name
+        # A plan may come from a request. The server would take one with a slash for a rule. No
+        # plan has either character or that length, so an unknown one stays unknown.
+        self.argument = text[:MAX_POLICY_LENGTH].replace("/", "?")
+        self.plan = self.argument.lower()  # with the policy's name
+        self.word = bulk_strings(self.argument)
+
+
+_rule_form = lru_cache(maxsize=1024)(_RuleForm)
+_policy_form = lru_cache(maxsize=1024)(_PolicyForm)
 
 
 class RuleTriple:
     """A Limit for one caller. Stored keys are the Go library's, so that services share limits."""
 
-    __slots__ = ("caller", "cost", "identity", "key", "limit", "name", "rule", "unlimited", "zero")
+    __slots__ = (
+        "caller",
+        "cost",
+        "form",
+        "identity",
+        "key",
+        "limit",
+        "name",
+        "rule",
+        "unlimited",
+        "zero",
+    )
+
+    policy = None
 
     def __init__(self, prefix: bytes, key: Key, limit: Limit) -> None:
         text = to_bytes(key)
+        self.form = form = _rule_form(limit.name, limit.rule)
         self.limit = limit
         self.name = limit.name
         self.cost = +limit.cost  # a plain int
-        self.rule = read_rule(limit.rule)
-        self.unlimited = self.rule.unlimited
-        self.zero = not self.rule.count
+        self.rule = rule = form.rule
+        self.unlimited = rule.unlimited
+        self.zero = not rule.count
         self.identity = _escaped(text, _SPECIAL_IN_KEY)  # the caller in this process's counts
         self.key = key if len(text) <= _MAX_IDENTITY_BYTES else self.identity.decode()
-        self.caller = b"%b{%b%b" % (prefix, self.identity, _key_end(limit.name, limit.rule))
+        self.caller = b"%b{%b%b" % (prefix, self.identity, form.key_end)
 
     @property
     def stored(self) -> bool:
@@ -74,7 +116,7 @@ class RuleTriple:
     @property
     def quantity(self) -> int:
         """A huge cost would get an error, and so the failure mode in place of a refusal."""
-        return min(self.cost, self.rule.burst + 1)
+        return self.cost if self.cost <= self.rule.burst else self.rule.burst + 1
 
     def words(self, tokens: int) -> Words:
         return self.caller, str(self.rule), tokens
@@ -89,7 +131,7 @@ class RuleTriple:
 class PolicyTriple:
     """A Policy for one caller."""
 
-    __slots__ = ("argument", "caller", "cost", "identity", "key", "limit", "name")
+    __slots__ = ("argument", "caller", "cost", "form", "identity", "key", "limit", "name", "policy")
 
     unlimited = False
     zero = False
@@ -100,11 +142,11 @@ class PolicyTriple:
         if len(text) > _MAX_IDENTITY_BYTES:
             text = _hashed(text)
             key = text.decode()
+        is_short = len(policy.name) <= MAX_POLICY_LENGTH
+        self.form = form = _policy_form(policy.name) if is_short else _PolicyForm(policy.name)
         self.limit = policy
-        self.name = policy.base_name
-        # A plan may come from a request. The server would take one with a slash for a rule. No
-        # plan has either character or that length, so an unknown one stays unknown.
-        self.argument = policy.name[:_MAX_POLICY_LENGTH].replace("/", "?")
+        self.name = self.policy = form.name
+        self.argument = form.argument
         self.cost = +policy.cost  # a plain int
         self.identity = text
         self.key = key

@@ -14,10 +14,10 @@ from weakref import WeakValueDictionary
 
 from ._call import Call, Steps
 from ._commands import lacks_command
-from ._decision import Status
 from ._errors import StoreError
 from ._local import Local
 from ._process import monotonic
+from ._replies import remember_rule
 from ._resp import Words
 from ._store import Store
 from ._table import Table
@@ -140,7 +140,7 @@ class _Bucket:
             self._host.note_lack("CL.PSCHEDULE", call.outcome)
         match call.outcome:
             case [0, int(wait_ms)]:
-                self._remember(wait_ms / 1000)
+                self._remember(wait_ms)
                 with self._lock:
                     self._queue.granted(booking, wait_ms / 1000, monotonic())
             case [_, int(wait_ms)] if wait_ms > longest_ms:
@@ -151,9 +151,9 @@ class _Bucket:
                     self._queue.failed(booking)
         self._advance()
 
-    def _remember(self, wait: float) -> None:
+    def _remember(self, wait_ms: int) -> None:
         """Let an outage go on from a bucket that is empty until the turn."""
         triple, rule = self._triple, self._triple.rule
-        full_after = wait + rule.burst / rule.rate
-        debt = Status(triple.name, rule, 0, triple.limit.fail, "store", True, 0, wait, full_after)
-        self._host.local.remember(triple.identity, [debt], 0, time.time())
+        full_after_ms = wait_ms + round(rule.burst * rule.period_ms / rule.count)
+        debt = 1, rule.burst, 0, wait_ms, full_after_ms
+        remember_rule(triple, debt, True, self._host.local, time.time())
