@@ -230,9 +230,9 @@ def wait_for_abandoned() -> None:
 
 def switched_off(triples: Sequence[Triple]) -> Decision | None:
     """Return the refusal if a rule has a count of 0, which needs no store."""
-    zeros = tuple(
+    zeros = [
         Status(t.name, t.rule, t.cost, t.limit.fail, "local", True, key=t.key)
         for t in triples
-        if isinstance(t, RuleTriple) and t.zero
-    )
-    return Decision(False, zeros, zeros[0]) if zeros else None
+        if t.zero and isinstance(t, RuleTriple)
+    ]
+    return Decision(False, tuple(zeros), zeros[0]) if zeros else None

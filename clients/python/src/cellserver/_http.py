@@ -189,11 +189,15 @@ def _quoted(name: str) -> str:
 def _policy_parameters(rule: Rule, now: float) -> str:
     if rule.algorithm == "concurrent":
         return f';q={rule.count};qu="concurrent-requests"'
-    period_ms = rule.period_ms
-    if rule.calendar:
-        start, end = rule.window(now)
-        period_ms = round(end - start) * 1000
+    period_ms = _calendar_period_ms(rule, now // 60) if rule.calendar else rule.period_ms
     return _quota_and_window(rule.count, period_ms)
+
+
+@lru_cache(maxsize=1024)
+def _calendar_period_ms(rule: Rule, minute: float) -> int:
+    """Return the length of the period that contains a Unix minute. None ends within one."""
+    start, end = rule.window(minute * 60)
+    return round(end - start) * 1000
 
 
 @lru_cache(maxsize=1024)

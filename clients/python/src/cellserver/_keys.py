@@ -7,14 +7,17 @@ import re
 from collections.abc import Callable, Iterable
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
+from socket import inet_aton, inet_ntoa
 from typing import Any
 
-_IP = IPv4Address | IPv6Address
+_IP = bytes  # an address as 4 or 16 bytes, since the objects of ipaddress are slow to make
 
 UNKNOWN = "unknown"  # the key of all clients without an address
 
 _log = logging.getLogger("cellserver")
 
+_OCTET = r"(?:1[0-9][0-9]|2[0-4][0-9]|25[0-5]|[1-9]?[0-9])"
+_IPV4 = re.compile(r"\.".join([_OCTET] * 4))
 _HOST_AND_PORT = re.compile(r"\[([^\[\]]*)\](?::[^:\[\]]*)?|([^:\[\]]*):[^:\[\]]*")
 _MAX_ADDRESS_LENGTH = 100  # with a zone and a port; it bounds the cache
 _IPV6_BITS = 64  # one subscriber can use every address of such a prefix
@@ -53,7 +56,8 @@ def _environ(request: Any) -> Any:
     mapping = request
     if type(request) is not dict:
         mapping = getattr(request, "META", None) or getattr(request, "environ", request)
-    return mapping if "REQUEST_METHOD" in mapping else None
+    # Starlette's request is a mapping too, but a slow one.
+    return mapping if "REQUEST_METHOD" in getattr(mapping, "scope", mapping) else None
 
 
 def _raw_headers(request: Any) -> Any:
@@ -67,8 +71,11 @@ def header_lines(request: Any, name: str) -> list[str]:
     if environ := _environ(request):
         value = environ.get("HTTP_" + name.upper().replace("-", "_"))
         return [] if value is None else [value]
-    wanted = name.encode()
-    return [v.decode("latin-1") for key, v in _raw_headers(request) if key.lower() == wanted]
+    return _asgi_lines(request, name.encode())
+
+
+def _asgi_lines(request: Any, name: bytes) -> list[str]:
+    return [v.decode("latin-1") for key, v in _raw_headers(request) if key.lower() == name]
 
 
 def _header_value(request: Any, name: str) -> str:
@@ -90,12 +97,14 @@ def _header_value(request: Any, name: str) -> str:
     return (header_lines(request, name) or [""])[0]
 
 
-def _peer(request: Any) -> str:
-    if environ := _environ(request):
+def _peer_and_forwarded(request: Any, environ: Any) -> tuple[str, str]:
+    """Return the peer's address and X-Forwarded-For. Either may be empty."""
+    if environ:
         peer = str(environ.get("REMOTE_ADDR") or "")
         waitress_unix_socket = peer == "localhost" and environ.get("REMOTE_PORT") == "None"
-        return "" if waitress_unix_socket else peer
-    return str((request.get("client") or [""])[0])
+        return "" if waitress_unix_socket else peer, environ.get("HTTP_X_FORWARDED_FOR") or ""
+    client = request.get("client")
+    return str(client[0]) if client else "", ",".join(_asgi_lines(request, b"x-forwarded-for"))
 
 
 def peer_is_gone(request: Any) -> bool:
@@ -114,7 +123,7 @@ def peer_is_gone(request: Any) -> bool:
 
 def is_empty(key: object) -> bool:
     """Report whether a key function has named no caller. The ID 0 is one."""
-    return key is None or (isinstance(key, str | bytes) and not key)
+    return key is None or (isinstance(key, (str, bytes)) and not key)
 
 
 def address_key(address: str | None) -> str:
@@ -149,16 +158,16 @@ class ClientAddress:
             trusted_proxies = [trusted_proxies]
         if not 1 <= ipv6_bits <= 128:
             raise ValueError("ipv6_bits must be from 1 to 128")
-        self._trusted = [_network(text) for text in trusted_proxies]
+        self._trusted = [_first_and_last(_network(text)) for text in trusted_proxies]
         self._trust_unix_socket, self._ipv6_bits = trust_unix_socket, ipv6_bits
         self._warned: set[str] = set()
 
     def __call__(self, request: Any) -> str:
-        peer = _peer(request)
+        environ = _environ(request)
+        peer, forwarded = _peer_and_forwarded(request, environ)
         if not peer and peer_is_gone(request):
             return UNKNOWN
         client = _parse(peer)
-        forwarded = ",".join(header_lines(request, "x-forwarded-for"))
         trusted = self._trust_unix_socket if client is None else self._trusts(client)
         if trusted:
             for entry in reversed(forwarded.split(",")):
@@ -173,8 +182,8 @@ class ClientAddress:
             # A peer that the header lists was taken from it, by the server or by middleware.
             elif _IGNORED not in self._warned and client not in map(_parse, forwarded.split(",")):
                 self._warn(_IGNORED)
-        elif not forwarded and _is_waitress(request):
-            if trusted or client is None or client.is_loopback:
+        elif not forwarded and environ and "waitress.client_disconnected" in environ:
+            if trusted or client is None or ip_address(client).is_loopback:
                 self._warn(_REMOVED)
         elif client is None:
             self._warn(_NO_ADDRESS)
@@ -186,13 +195,14 @@ class ClientAddress:
             _log.warning(message)
 
     def _trusts(self, address: _IP) -> bool:
-        if not self._trusted:
-            return False
-        return any(address in network for network in self._trusted)
+        for first, last in self._trusted:
+            if len(first) == len(address) and first <= address <= last:
+                return True
+        return False
 
 
-def _is_waitress(request: Any) -> bool:
-    return "waitress.client_disconnected" in (_environ(request) or ())
+def _first_and_last(network: IPv4Network | IPv6Network) -> tuple[_IP, _IP]:
+    return network.network_address.packed, network.broadcast_address.packed
 
 
 def _network(text: str) -> IPv4Network | IPv6Network:
@@ -209,6 +219,8 @@ def _network(text: str) -> IPv4Network | IPv6Network:
 
 def _parse(text: str) -> _IP | None:
     text = text.strip(" \t")
+    if _IPV4.fullmatch(text):
+        return inet_aton(text)
     return _parse_short(text) if len(text) <= _MAX_ADDRESS_LENGTH else None
 
 
@@ -224,17 +236,20 @@ def _parse_short(text: str) -> _IP | None:
         address = ip_address(text)
     except ValueError:
         return None
-    if isinstance(address, IPv6Address):
-        return address.ipv4_mapped or IPv6Address(int(address))  # without a zone
-    return address
+    if isinstance(address, IPv6Address) and address.ipv4_mapped:
+        return address.ipv4_mapped.packed
+    return address.packed
+
+
+def _key(client: _IP, ipv6_bits: int) -> str:
+    return inet_ntoa(client) if len(client) == 4 else _ipv6_key(client, ipv6_bits)
 
 
 @lru_cache(maxsize=4096)
-def _key(client: _IP, ipv6_bits: int) -> str:
-    if isinstance(client, IPv4Address):
-        return str(client)
+def _ipv6_key(packed: _IP, ipv6_bits: int) -> str:
+    client = IPv6Address(packed)
     if client in _NAT64_WELL_KNOWN:
-        translated = IPv4Address(client.packed[12:])
+        translated = IPv4Address(packed[12:])
         if not any(translated in network for network in _NOT_PUBLIC):
             return str(translated)
     # Elsewhere in NAT64's range, only the translator knows which bits are the IPv4 address.
@@ -269,6 +284,13 @@ class Header:
             value = _usual_credentials(value)
         digest = hashlib.sha256(value.encode("latin-1", "backslashreplace")).hexdigest()
         return f"{self._name}={digest[:32]}"
+
+
+def is_builtin(key: object) -> bool:
+    """Report whether a key function runs none of the application's code, and so cannot block."""
+    if type(key) is Header:
+        return key._fallback is None or is_builtin(key._fallback)
+    return type(key) is ClientAddress
 
 
 def _usual_credentials(value: str) -> str:

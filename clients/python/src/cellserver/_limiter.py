@@ -231,8 +231,7 @@ class Limiter:
     def _check(
         self, key: Key, given: Sequence[Limit | Policy | str], cost: Cost | None
     ) -> Steps[Decision]:
-        engine, triples = self._begin(key, given, cost)
-        return engine.reporter.decided((yield from check(engine, triples)))
+        return check(*self._begin(key, given, cost))
 
     def _check_undoable(
         self, key: Key, given: Sequence[Limit | Policy | str]

@@ -82,6 +82,8 @@ class Local:
                     self._holders.setdefault((triple.identity, triple.name), set()).add(holder)
 
     def release(self, holder: str, triples: Iterable[Triple]) -> None:
+        if not self._holders:
+            return
         with self._lock:
             for which in [(triple.identity, triple.name) for triple in triples]:
                 holders = self._holders.get(which, set())

@@ -9,7 +9,7 @@ from uuid import uuid4
 from weakref import WeakKeyDictionary
 
 from ._decision import Decision, Limit, Policy, Refused, validate_limits
-from ._keys import UNKNOWN, ClientAddress, Header, is_empty, peer_is_gone
+from ._keys import UNKNOWN, ClientAddress, Header, is_builtin, is_empty, peer_is_gone
 from ._limiter import Key, Limiter
 from ._reservation import Reservation
 from ._triples import EXEMPT, make_triples
@@ -92,7 +92,15 @@ class Settings:
         self._limits = limits
         self._on_refusal = on_refusal
         self._run = run
-        self._warned_of_cors = on_refusal is not None  # which may set the headers itself
+        self.has_own_refusal = on_refusal is not None
+        self._warned_of_cors = self.has_own_refusal  # which may set the headers itself
+        # Whether a check calls a function of the application, which may block.
+        self.may_block = (
+            callable(limits)
+            or not (key is None or is_builtin(key))
+            or not is_builtin(self.address)
+            or limiter._hooks.on_decision is not None
+        )
 
     def resolved(self, value: Any) -> Any:
         return self._run(value) if inspect.isawaitable(value) else value
@@ -114,9 +122,11 @@ class Settings:
 
     def check(self, request: Any) -> Decision | None:
         """Decide on a request, or return None if it is exempt."""
-        if not (limits := as_sequence(self.resolved(self.limits(request)))):
+        limits: Any = self._limits
+        if callable(limits) and not (limits := as_sequence(self.resolved(limits(request)))):
             return None
-        key = caller(request, limits, self.resolved(self.key(request)), self.address)
+        given = self.resolved(self._key(request)) if self._key else None
+        key = caller(request, limits, given, self.address)
         return GONE if key is None else self.limiter.check(key, *limits)
 
     async def acheck(
@@ -127,9 +137,7 @@ class Settings:
     ) -> Decision | None:
         """`key_of` and `limits_of` replace the settings for this request."""
         limits: Any = limits_of or self._limits
-        if callable(limits):
-            limits = await awaited(limits(request))
-        if not (limits := as_sequence(limits)):
+        if callable(limits) and not (limits := as_sequence(await awaited(limits(request)))):
             return None
         key_of = key_of or self._key
         given = await awaited(key_of(request)) if key_of else None

@@ -58,7 +58,11 @@ class _Step:
 def check(
     engine: Engine, triples: Sequence[Triple], deadline: float | None = None
 ) -> Steps[Decision]:
-    """Take tokens from all of the limits, or from none. `deadline` is as in Engine.ask."""
+    """Take tokens from all of the limits, or from none. `deadline` is as in Engine.ask.
+
+    It reports the decision, unless that is only one try of a waiting call.
+    """
+    decision = None
     identity, kind = triples[0].identity, type(triples[0])
     for t in triples:
         if t.zero or t.unlimited or t.identity != identity or type(t) is not kind:
@@ -75,8 +79,9 @@ def check(
                 decision = engine.conclude(name, triples, call.outcome)
                 if decision.error and decision.allowed:
                     engine.owe(call, triples)
-                return decision
-    return (yield from Request(engine, triples, reserving=False, deadline=deadline).take())
+    if decision is None:
+        decision = yield from Request(engine, triples, reserving=False, deadline=deadline).take()
+    return engine.reporter.decided(decision) if deadline is None else decision
 
 
 def _caller_and_kind(triple: Triple) -> Hashable:
@@ -175,7 +180,7 @@ class Request:
 
     def _without_rejected(self, step: _Step, outcome: Any, state: State) -> list[_Step]:
         """Return the steps to take in place of one whose command has named such a policy."""
-        if not self.engine.rejections.note(outcome):
+        if not (isinstance(outcome, Rejected) and self.engine.rejections.note(outcome)):
             return []
         rejected, rest = self._set_apart(step.triples, outcome)
         return rejected and [*rejected, _Step(rest, state)]
@@ -198,7 +203,7 @@ class Request:
         store = self.engine.store
         if not (self._reserving or undoable) and len(set(map(_caller_and_kind, triples))) == 1:
             return [_Step(triples, "plain")]
-        if store and store.clustered:
+        if len(triples) > 1 and store and store.clustered:
             return _split(triples, _slot, "unsent")
         return [_Step(triples)] if triples else []
 
@@ -221,11 +226,12 @@ class Request:
         if engine.store:
             yield call
         outcome = call.outcome
-        if lacks_command(outcome):
-            engine.note_lack(name, outcome)
-            return _split(step.triples, self._plain_command, "plain")
-        if crosses_slots(outcome) and len(by_slot := _split(step.triples, _slot, "unsent")) > 1:
-            return by_slot  # the first call is planned before the store is known to be a cluster
+        if isinstance(outcome, Rejected):
+            if lacks_command(outcome):
+                engine.note_lack(name, outcome)
+                return _split(step.triples, self._plain_command, "plain")
+            if crosses_slots(outcome) and len(parts := _split(step.triples, _slot, "unsent")) > 1:
+                return parts  # the first call is planned before the store is known to be a cluster
 
         places = leases(outcome)
         if places and not self._reserving:  # nothing would free them, and CL.MCHECK would reject it
@@ -235,7 +241,7 @@ class Request:
         if instead := self._without_rejected(step, outcome, "unsent"):
             return instead
         step.decision = engine.conclude(name, step.triples, outcome, self._holder(step))
-        if not call.written or isinstance(outcome, Rejected | NoRoom):
+        if not call.written or isinstance(outcome, (Rejected, NoRoom)):
             # The store would refuse a settlement as a whole, but takes the charges that it can.
             step.state = "unsent"
         elif step.decision.error:

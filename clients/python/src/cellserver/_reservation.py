@@ -4,8 +4,7 @@ import asyncio
 import os
 import threading
 import weakref
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import closing
+from collections.abc import Callable, Sequence
 from functools import partial
 
 from ._call import Steps, run, run_async, run_without_waiting
@@ -14,7 +13,7 @@ from ._engine import Engine
 from ._errors import StoreError
 from ._request import Request
 from ._reserve_wait import WaitingReservation
-from ._triples import Cost, Triple, by_name, variable
+from ._triples import Cost, Triple, by_name, is_by_name, variable
 
 
 class Reservation:
@@ -135,11 +134,11 @@ class Reservation:
 
     def _by_triple(self, cost: Cost) -> dict[int, int]:
         """Return a reported cost by the index of its triple."""
-        if isinstance(cost, Mapping):
+        if is_by_name(cost):
             return by_name(self._triples, cost)
         validate_cost(cost)
         chosen = [self._triples[i] for i in self._variable]
-        if len(names := sorted({triple.name for triple in chosen})) > 1:
+        if len(chosen) > 1 and len(names := sorted({triple.name for triple in chosen})) > 1:
             named = {max(chosen, key=lambda triple: triple.cost).name: cost}
             raise ValueError(f"each of {names} could take it, so name the cost, as in {named}")
         return dict.fromkeys(self._variable, cost)
@@ -219,13 +218,15 @@ class Reservation:
     def _book(self, costs: dict[Triple, int]) -> Steps[None]:
         assert self._request
         engine = self._request.engine
+        steps = self._request.settle(costs)
         try:
-            with closing(self._request.settle(costs)) as steps:
-                first = next(steps, None)
-                if engine.place_lines:  # the settlement is queued, so no try can overtake it
-                    engine.place_lines.freed(id(self), self._triples)
-                if first is not None:
-                    yield first
-                    yield from steps
-        finally:  # only now, or closing could end before the settlement has reached the outbox
+            first = next(steps, None)
+            if engine.place_lines:  # the settlement is queued, so no try can overtake it
+                engine.place_lines.freed(id(self), self._triples)
+            if first is not None:
+                yield first
+                yield from steps
+        finally:
+            steps.close()
+            # Only now, or closing could end before the settlement has reached the outbox.
             engine.reservations.pop(id(self), None)

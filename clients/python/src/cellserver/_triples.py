@@ -5,6 +5,7 @@ import hashlib
 import re
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
+from typing import TypeIs
 
 from ._decision import (
     MAX_POLICY_LENGTH,
@@ -187,7 +188,7 @@ def make_triples(
             triples.append(PolicyTriple(caller, limit))
     if cost is None:
         return triples
-    if isinstance(cost, Mapping):
+    if is_by_name(cost):
         for i, tokens in by_name(triples, cost).items():
             triples[i].cost = tokens
     else:
@@ -195,6 +196,10 @@ def make_triples(
         for triple in triples:
             triple.cost = cost
     return triples
+
+
+def is_by_name(cost: Cost) -> TypeIs[Mapping[str, int]]:
+    return not isinstance(cost, int) and isinstance(cost, Mapping)  # the first test is far quicker
 
 
 def by_name(triples: Sequence[Triple], costs: Mapping[str, int]) -> dict[int, int]:
@@ -228,6 +233,8 @@ def variable(triples: Sequence[Triple], estimate: Cost | None) -> list[int]:
     `estimate` is what make_triples was given as the cost. The result depends only on the call, so
     that a program does not begin to raise in an outage, or for an exempt caller.
     """
+    if len(triples) == 1:
+        return [0]
     with_tokens = [i for i, t in enumerate(triples) if not _falls_back_on_places(t)] or [0]
     if indexes := [i for i in with_tokens if triples[i].cost != 1]:
         return indexes

@@ -1,6 +1,6 @@
 """ASGI middleware, for FastAPI, Starlette, Django and any other application on asyncio."""
 
-from collections.abc import Awaitable, Callable, MutableMapping
+from collections.abc import Awaitable, Callable, Iterable, MutableMapping
 from contextlib import nullcontext
 from functools import partial
 from typing import Any
@@ -93,10 +93,8 @@ class RateLimitMiddleware:
             if message["type"] in _STARTS:
                 _pass_up(inner, scope, passed)
                 if decisions:  # these include the decisions of inner limits
-                    headers, names = _headers_of(message)
-                    if decision is not None:
-                        settings.notice_cors(names)
-                    headers = _with_quota(headers, names, decisions, refused=False)
+                    notice = None if decision is None else settings.notice_cors
+                    headers = _with_quota(message.get("headers"), decisions, notice, refused=False)
                     message = {**message, "headers": headers}
             await send(message)
 
@@ -166,7 +164,7 @@ async def _send_refusal(
         if websocket and message["type"].startswith("http."):
             message = {**message, "type": "websocket." + message["type"]}
         if message["type"] in _STARTS:
-            headers = _with_quota(*_headers_of(message), scope[DECISIONS], refused=True)
+            headers = _with_quota(message.get("headers"), scope[DECISIONS], refused=True)
             message = {**message, "headers": headers}
         await send(message)
 
@@ -183,15 +181,18 @@ def _text(field: bytes | str) -> str:
     return field if isinstance(field, str) else str(field, "latin-1")  # some servers take a str
 
 
-def _headers_of(message: _Message) -> tuple[list[Any], list[str]]:
-    """Return the headers as they are, and their names in lower case."""
-    headers = list(message.get("headers") or ())
-    return headers, [_text(header[0]).lower() for header in headers]
-
-
 def _with_quota(
-    headers: list[Any], names: list[str], decisions: list[Decision], *, refused: bool
+    given: Iterable[Any] | None,
+    decisions: list[Decision],
+    notice: Callable[[list[str]], None] | None = None,
+    *,
+    refused: bool,
 ) -> list[Any]:
+    """Return a response's headers with ours. `notice` is given their names, in lower case."""
+    headers = list(given or ())
+    names = [_text(header[0]).lower() for header in headers]
+    if notice:
+        notice(names)
     present: list[tuple[str, str]] = []
     if refused or "ratelimit" in "".join(names):  # the usual response has nothing to merge
         present = [(name, _text(header[1])) for name, header in zip(names, headers, strict=True)]

@@ -121,8 +121,8 @@ def decisions_of(request: Any) -> list[Decision]:
 class _Limited:
     """One call of a limited view.
 
-    `before` blocks, so for an async view it runs in the request's thread, where a key function can
-    also use the database.
+    For an async view, the application's functions run in the request's thread, where they can use
+    the database.
     """
 
     def __init__(self, settings: Settings, request: HttpRequest) -> None:
@@ -133,6 +133,14 @@ class _Limited:
     def before(self, kwargs: dict[str, Any]) -> HttpResponseBase | None:
         """Return the response for a refusal. `kwargs` are the view's."""
         return self._enforce(self._settings.check(self._request))
+
+    async def abefore(self, kwargs: dict[str, Any]) -> HttpResponseBase | None:
+        if self._settings.may_block:
+            return await sync_to_async(self.before)(kwargs)
+        decision = await self._settings.acheck(self._request)
+        if decision is None or decision.allowed or not self._settings.has_own_refusal:
+            return self._enforce(decision)
+        return await sync_to_async(self._enforce)(decision)
 
     def _enforce(self, decision: Decision | None) -> HttpResponseBase | None:
         if decision is None:
@@ -174,6 +182,9 @@ class _Reserved(_Limited):
             if hasattr(self._request, "scope"):
                 _thread.reservations.add(self._reservation)
         return self._enforce(decision)
+
+    async def abefore(self, kwargs: dict[str, Any]) -> HttpResponseBase | None:
+        return await sync_to_async(self.before)(kwargs)  # _settle_the_rest needs that thread
 
     def abandon(self) -> None:
         self._abandoned = True
@@ -254,11 +265,14 @@ def _decorated(view: Any, start: Callable[[HttpRequest], _Limited]) -> Any:
         cls.dispatch = _decorated(cls.dispatch, start)
         return cls
 
+    bound = inspect.unwrap(view, stop=lambda each: isinstance(each, partial))  # method_decorator's
+    instance = getattr(getattr(bound, "func", None), "__self__", None)
+
     @wraps(view)
     async def limited_async(*args: Any, **kwargs: Any) -> Any:
         call = start(_request_in(args, kwargs))
         try:
-            response = await sync_to_async(call.before)(kwargs)
+            response = await call.abefore(kwargs)
         except BaseException:  # Django cancels the view of a client that hangs up
             call.abandon()
             raise
@@ -272,7 +286,7 @@ def _decorated(view: Any, start: Callable[[HttpRequest], _Limited]) -> Any:
 
     @wraps(view)
     def limited(*args: Any, **kwargs: Any) -> Any:
-        if _belongs_to_async_class(view, args):
+        if _belongs_to_async_class(instance, args):
             return limited_async(*args, **kwargs)
         call = start(_request_in(args, kwargs))
         if (response := call.before(kwargs)) is None:
@@ -293,8 +307,10 @@ def _request_in(args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
     return kwargs["request"]
 
 
-def _belongs_to_async_class(view: Any, args: tuple[Any, ...]) -> bool:
-    """Report whether `view` is an async class's `dispatch`, which is no coroutine function."""
-    bound = inspect.unwrap(view, stop=lambda each: isinstance(each, partial))  # method_decorator's
-    owner = getattr(getattr(bound, "func", None), "__self__", args[0] if args else None)
+def _belongs_to_async_class(instance: object, args: tuple[Any, ...]) -> bool:
+    """Report whether a view is an async class's `dispatch`, which is no coroutine function.
+
+    `instance` is what the view is bound to, if anything.
+    """
+    owner = args[0] if instance is None and args else instance
     return bool(getattr(type(owner), "view_is_async", False))

@@ -1,7 +1,8 @@
 """FastAPI dependencies, for limits on single routes and routers."""
 
+import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager, nullcontext
+from contextlib import nullcontext
 from functools import partial
 from typing import Any, NoReturn
 
@@ -19,13 +20,13 @@ from fastapi.requests import HTTPConnection  # a Request, or a WebSocket
 from starlette.exceptions import HTTPException as AnyHTTPException
 
 from ._decision import Decision
-from ._http import add_headers, header_changes, with_changes
+from ._http import header_changes, with_changes
 from ._keys import ClientAddress
 from ._limiter import Key, Limiter
 from ._middleware import Limits, Settings, awaited, decisions_in
 from ._reservation import Reservation
 from ._triples import Cost
-from .asgi import _send_refusal
+from .asgi import _send_refusal, _with_quota
 
 __all__ = ["rate_limit", "reserve"]
 
@@ -52,16 +53,13 @@ def rate_limit(
     settings = _settings(limiter, limits, key, address, on_refusal)
 
     async def check(
-        request: HTTPConnection,
-        response: Response,
-        caller: Any = _dependency(key),  # noqa: B008
-        chosen: Any = _dependency(limits),  # noqa: B008
+        request: HTTPConnection, response: Response, caller: Any = key, chosen: Any = limits
     ) -> AsyncIterator[Decision]:
         decision = await settings.acheck(request, _solved(key, caller), _solved(limits, chosen))
-        async with _enforced(settings, request, response, decision):
+        async with _Enforced(settings, request, response, decision):
             yield Decision(allowed=True) if decision is None else decision
 
-    return Depends(check)
+    return _dependency(check)
 
 
 def reserve(
@@ -88,20 +86,20 @@ def reserve(
     async def take(
         request: HTTPConnection,
         response: Response,
-        caller: Any = _dependency(key),  # noqa: B008
-        chosen: Any = _dependency(limits),  # noqa: B008
-        estimate: Any = _dependency(cost),  # noqa: B008
+        caller: Any = key,
+        chosen: Any = limits,
+        estimate: Any = cost,
     ) -> AsyncIterator[Reservation | None]:
         decision, reservation = await settings.areserve(
             request,
-            estimate if isinstance(cost, params.Depends) else cost,
+            estimate,
             _solved(key, caller),
             _solved(limits, chosen),
         )
-        async with reservation or nullcontext(), _enforced(settings, request, response, decision):
+        async with reservation or nullcontext(), _Enforced(settings, request, response, decision):
             yield reservation
 
-    return Depends(take)
+    return _dependency(take)
 
 
 def _settings(
@@ -122,36 +120,57 @@ def _solved(argument: object, value: Any) -> Callable[[Any], Any] | None:
     return (lambda _: value) if isinstance(argument, params.Depends) else None
 
 
-def _dependency(argument: object) -> Any:
-    return argument if isinstance(argument, params.Depends) else Depends(_nothing)
+def _dependency(function: Any) -> Any:
+    """Hide the parameters whose defaults are plain settings, so that FastAPI solves only the rest."""
+    signature = inspect.signature(function)
+    solved = [
+        each
+        for each in signature.parameters.values()
+        if each.default is each.empty or isinstance(each.default, params.Depends)
+    ]
+    function.__signature__ = signature.replace(parameters=solved)
+    return Depends(function)
 
 
 def _given_later(_: Request) -> NoReturn:
     raise AssertionError("these limits come from a dependency")
 
 
-async def _nothing() -> None:
-    return None
+class _Enforced:
+    """Raises for a refusal. Adds the headers to the route's response, or to its HTTPException."""
 
+    def __init__(
+        self,
+        settings: Settings,
+        request: HTTPConnection,
+        response: Response,
+        decision: Decision | None,
+    ) -> None:
+        self._settings = settings
+        self._request = request
+        self._response = response
+        self._decision = decision
 
-@asynccontextmanager
-async def _enforced(
-    settings: Settings, request: HTTPConnection, response: Response, decision: Decision | None
-) -> AsyncIterator[None]:
-    """Raise for a refusal. Add the headers to the route's response, or to its HTTPException."""
-    if decision is None:
-        yield
-        return
-    decisions = decisions_in(request.scope)
-    decisions.append(decision)
-    try:
+    async def __aenter__(self) -> None:
+        if (decision := self._decision) is None:
+            return
+        decisions = decisions_in(self._request.scope)
+        decisions.append(decision)
         if not decision.allowed:
-            await _refuse(settings, request, decision)
-        add_headers(response.headers, decisions, refused=False)
-        yield
-    except AnyHTTPException as error:
+            try:
+                await _refuse(self._settings, self._request, decision)
+            except AnyHTTPException as error:
+                self._raise_with_headers(error, refused=True)
+        headers = self._response.headers.raw
+        headers[:] = _with_quota(headers, decisions, refused=False)
+
+    async def __aexit__(self, _: object, error: BaseException | None, __: object) -> None:
+        if self._decision is not None and isinstance(error, AnyHTTPException):
+            self._raise_with_headers(error, refused=False)
+
+    def _raise_with_headers(self, error: AnyHTTPException, *, refused: bool) -> NoReturn:
         headers = (error.headers or {}).items()
-        changes = header_changes(decisions, headers, refused=not decision.allowed)
+        changes = header_changes(decisions_in(self._request.scope), headers, refused=refused)
         # An application may raise one instance for all callers, who must not see others' figures.
         copy = type(error).__new__(type(error))
         copy.args = error.args

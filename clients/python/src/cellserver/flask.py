@@ -46,7 +46,7 @@ def rate_limit[View: Callable[..., Any]](
 
         @wraps(view)
         def limited(*args: Any, **kwargs: Any) -> Any:
-            if (refused := _enforce(settings, settings.check(request))) is not None:
+            if (refused := _enforce(settings, settings.check(_this_request()))) is not None:
                 return refused
             return current_app.ensure_sync(view)(*args, **kwargs)
 
@@ -77,7 +77,7 @@ def limit_requests(
             # Flask would give this answer anyway. Giving it now keeps a request that is not counted
             # from later functions, which may try its password.
             return current_app.make_default_options_response()
-        return _enforce(settings, settings.check(request))
+        return _enforce(settings, settings.check(_this_request()))
 
 
 def reserve(
@@ -127,6 +127,11 @@ def refusal_response(error: Refused) -> AnyResponse:
     decisions = decisions_in(request.environ)
     decisions.append(error.decision)
     return _with_headers(_usual_refusal(error.decision), decisions, refused=True)
+
+
+def _this_request() -> Any:
+    """Return the request itself, since each look through Flask's proxy is slow."""
+    return cast(Any, request)._get_current_object()
 
 
 def _require_function(view: object) -> None:
