@@ -2,20 +2,23 @@
 
 import re
 from collections.abc import Sequence
+from functools import lru_cache
 from typing import Any
 
 from ._errors import Rejected
+from ._resp import bulk_strings
 from ._triples import PolicyTriple, Triple
 
 _REJECTED_POLICY = re.compile(r"(?:ERR unknown|the) policy '(.*)'")
 
-# Templates for encoded words. A word that varies takes two values: its length, and itself.
+# Each takes the number of words if that varies, a caller or a ticket after its length, and then
+# words that are encoded already.
 _CHECK = b"*%d\r\n$8\r\nCL.CHECK\r\n$%d\r\n%b\r\n"
-_PTHROTTLE = b"*6\r\n$12\r\nCL.PTHROTTLE\r\n"
+_PTHROTTLE = b"*6\r\n$12\r\nCL.PTHROTTLE\r\n$%d\r\n%b\r\n%b%b"
 _MTHROTTLE = b"*%d\r\n$12\r\nCL.MTHROTTLE\r\n"
 _MCHECK = b"*%d\r\n$9\r\nCL.MCHECK\r\n"
-_RESERVE = b"*%d\r\n$10\r\nCL.RESERVE\r\n$%d\r\n%b\r\n$%d\r\n%b\r\n"
-_SETTLE = b"*%d\r\n$9\r\nCL.SETTLE\r\n$%d\r\n%b\r\n$%d\r\n%b\r\n$%d\r\n%b\r\n"
+_RESERVE = b"*%d\r\n$10\r\nCL.RESERVE\r\n$%d\r\n%b\r\n%b"
+_SETTLE = b"*%d\r\n$9\r\nCL.SETTLE\r\n$%d\r\n%b\r\n%b%b"
 
 
 def check_command(triples: Sequence[Any]) -> tuple[str, bytes]:
@@ -27,12 +30,11 @@ def check_command(triples: Sequence[Any]) -> tuple[str, bytes]:
     if isinstance(first, PolicyTriple):
         command = _CHECK % (2 + 2 * len(triples), len(first.caller), first.caller)
         for t in triples:
-            cost = b"%d" % t.cost
-            command += b"%b$%d\r\n%b\r\n" % (t.form.word, len(cost), cost)
+            command += t.form.word + _integer(t.cost)
         return "CL.CHECK", command
     if len(triples) == 1:
-        words = _part(first.caller, first.form.in_milliseconds, first.quantity)
-        return "CL.PTHROTTLE", _PTHROTTLE + words
+        caller, rule, cost = first.caller, first.form.in_milliseconds, _integer(first.quantity)
+        return "CL.PTHROTTLE", _PTHROTTLE % (len(caller), caller, rule, cost)
     command = _MTHROTTLE % (1 + 5 * len(triples))
     for t in triples:
         command += _part(t.caller, t.form.in_seconds, t.quantity)
@@ -44,8 +46,8 @@ def mcheck_command(triples: Sequence[Triple]) -> bytes:
 
 
 def reserve_command(ticket: str, ttl_ms: int, triples: Sequence[Triple]) -> bytes:
-    name, ttl = ticket.encode(), b"%d" % ttl_ms
-    start = _RESERVE % (3 + 3 * len(triples), len(name), name, len(ttl), ttl)
+    name = ticket.encode()
+    start = _RESERVE % (3 + 3 * len(triples), len(name), name, _integer(ttl_ms))
     return _with_triples(start, triples)
 
 
@@ -53,8 +55,8 @@ def settle_command(
     ticket: str, ttl_ms: int, age_ms: int, lines: Sequence[tuple[Triple, int, int]]
 ) -> bytes:
     """Each line has a triple, its estimate and its cost."""
-    name, ttl, age = ticket.encode(), b"%d" % ttl_ms, b"%d" % age_ms
-    command = _SETTLE % (4 + 3 * len(lines), len(name), name, len(ttl), ttl, len(age), age)
+    name = ticket.encode()
+    command = _SETTLE % (4 + 3 * len(lines), len(name), name, _integer(ttl_ms), _integer(age_ms))
     for triple, _, cost in lines:
         command += _part(triple.caller, triple.form.word, cost)
     return command
@@ -68,8 +70,13 @@ def _with_triples(command: bytes, triples: Sequence[Triple]) -> bytes:
 
 def _part(caller: bytes, limit: bytes, tokens: int) -> bytes:
     """Encode a caller and its tokens, around the words of a limit that are encoded already."""
-    cost = b"%d" % tokens
-    return b"$%d\r\n%b\r\n%b$%d\r\n%b\r\n" % (len(caller), caller, limit, len(cost), cost)
+    return b"$%d\r\n%b\r\n%b%b" % (len(caller), caller, limit, _integer(tokens))
+
+
+@lru_cache(maxsize=1024)
+def _integer(number: int) -> bytes:
+    """Encode a number. Most are the same few, such as a cost of 1."""
+    return bulk_strings(b"%d" % number)
 
 
 def lacks_command(outcome: Any) -> bool:

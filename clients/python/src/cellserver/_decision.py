@@ -131,7 +131,7 @@ def validate_age(ago: float | timedelta) -> int:
     return round(seconds * 1000)
 
 
-def _policy(name: str) -> Policy:
+def named_policy(name: str) -> Policy:
     is_short = type(name) is str and len(name) <= MAX_POLICY_LENGTH
     return _cached_policy(name) if is_short else Policy(name)
 
@@ -143,7 +143,7 @@ def validate_limits(
     given: Sequence[Limit | Policy | str], key: Key | None = None
 ) -> list[Limit | Policy]:
     """Return the limits and policies of one call. `key` is the call's, once that is known."""
-    limits = [each if isinstance(each, (Limit, Policy)) else _policy(each) for each in given]
+    limits = [each if isinstance(each, (Limit, Policy)) else named_policy(each) for each in given]
     if not 1 <= len(limits) <= _MAX_LIMITS:
         raise ValueError(f"a call needs from 1 to {_MAX_LIMITS} limits or policies")
     if len(limits) == 1:

@@ -63,16 +63,12 @@ def read(
     return _read_limits(triples, reply, charged, local, now)
 
 
-def _validate(figures: Figures) -> None:
-    limited, size, remaining, wait, reset = figures
-    if not isinstance(limited + size + remaining + wait + reset, int):
-        raise TypeError("a limit's figures must be integers")
-
-
 def remember_rule(
     triple: RuleTriple, figures: Figures, charged: bool, local: Local, now: float
 ) -> None:
-    _validate(figures)
+    if len(figures) != 5:
+        raise ValueError("a limit has five figures")
+    sum(figures)  # this raises unless all are integers
     if triple.limit.fail == "local" and not triple.zero:
         counter = triple.identity, triple.name, triple.form.key_suffix, 0
         local.remember(counter, triple.rule, figures, 0 if charged else triple.cost, now)
@@ -199,7 +195,7 @@ def _read_limits(
         if rule is None:
             remember_rule(triple, figures, charged, local, now)
             continue
-        _validate(figures)
+        sum(figures)  # this raises unless all are integers
         if key_suffix:
             need = 1 if charged else triple.cost or 1
             local.remember((triple.identity, name, key_suffix, 1), rule, figures, need, now)

@@ -37,7 +37,7 @@ class Reporter:
         self._failed_checks = 0  # these three count since their last warning
         self._failed_charges = 0
         self._dropped_charges = 0
-        self._seen: set[tuple[str, str]] = set()
+        self._seen: set[object] = set()  # the forms of the rules that were compared
         self._counts: dict[tuple[str, str], int | None] = {}  # by counter; None once it was logged
 
     def warn(self, message: str, *arguments: object, every: float | None = None) -> bool:
@@ -110,12 +110,12 @@ class Reporter:
     def compare(self, triples: Sequence[Triple]) -> None:
         """Warn once of windows with one name and period but two counts, which share a counter."""
         for triple in triples:
-            if not isinstance(triple, RuleTriple):
+            if triple.form in self._seen or not isinstance(triple, RuleTriple):
                 continue
+            if len(self._seen) >= _MAX_LIMITS:
+                return
+            self._seen.add(triple.form)
             limit, rule = triple.limit, triple.rule
-            if (limit.name, limit.rule) in self._seen or len(self._seen) >= _MAX_LIMITS:
-                continue
-            self._seen.add((limit.name, limit.rule))
             if rule.unlimited or not rule.count:
                 continue
             counter = limit.name, rule.key_suffix

@@ -51,6 +51,56 @@ def with_word(command: bytes, word: str) -> bytes:
 
 def decode(data: bytes) -> tuple[list[Any], bytes]:
     """Return the whole replies in the data, and the rest. Raise ValueError unless it is RESP."""
+    try:
+        return _split_arrays(data), b""
+    except ValueError:
+        return _decode_by_line(data)
+
+
+def _split_arrays(data: bytes) -> list[Any]:
+    """Return the replies if all are whole and shaped like decisions. Otherwise raise ValueError.
+
+    Each array in a decision begins with a head that reply after reply repeats: its length, and
+    perhaps names and a rule. Integers follow, and then other arrays. A separator within a string
+    cannot mislead this: it leaves the head before it with a string that is cut short.
+    """
+    if data[:1] != b"*" or data[-2:] != b"\r\n":
+        raise ValueError("the data is not whole arrays")
+    replies: list[Any] = []
+    items = replies  # of the innermost array that is not yet whole
+    missing = -1  # from `items`; negative for the replies, of which there may be any number
+    outer = []
+    for stretch in data[1:-2].split(b"\r\n*"):
+        head, *integers = stretch.split(b"\r\n:")
+        if len(head) > _MAX_HEAD_BYTES:
+            raise ValueError("a head is too long for the cache")
+        length, strings = _read_head(head)
+        array = [*strings, *map(int, integers)]
+        items.append(array)
+        missing -= 1
+        if len(array) < length:
+            outer.append((items, missing))
+            items, missing = array, length - len(array)
+        elif len(array) > length:
+            raise ValueError("values follow that are not the array's own")
+        while not missing:
+            items, missing = outer.pop()
+    if outer:
+        raise ValueError("the last reply is cut short")
+    return replies
+
+
+@lru_cache(maxsize=1024)
+def _read_head(head: bytes) -> tuple[int, tuple[bytes, ...]]:
+    """Return an array's length and its first strings. Raise unless the head is just those."""
+    length, _, data = (head + b"\r\n").partition(b"\r\n")
+    strings, rest = _decode_by_line(data)
+    if rest or not all(isinstance(each, bytes) for each in strings):
+        raise ValueError("the head is not whole strings")
+    return int(length), tuple(strings)
+
+
+def _decode_by_line(data: bytes) -> tuple[list[Any], bytes]:
     replies = []
     at = 0
     try:
@@ -64,57 +114,6 @@ def decode(data: bytes) -> tuple[list[Any], bytes]:
 
 
 def _decode_one(data: bytes, at: int) -> tuple[Any, int]:
-    """Return the value that begins there, and where it ends. Raise EOFError if it is cut short."""
-    if data[at] != _ARRAY:
-        return _decode_by_line(data, at)
-    # The arrays in a decision begin with a head that every reply repeats: the length, and perhaps
-    # names and a rule. Integers follow, up to the next array. Such a stretch is split in one go.
-    end = data.find(b"\r\n*", at)
-    if end < 0 and (end := data.rfind(b"\r\n", at)) < 0:
-        raise EOFError
-    stretch = data[at:end]
-    head, *integers = stretch.split(b"\r\n:")
-    known = _read_head(head) if len(head) <= _MAX_HEAD_BYTES else None
-    if known is None:
-        return _decode_by_line(data, at)
-    strings, missing, newlines = known
-    missing -= len(integers)
-    # A string may contain either separator, and the stretch may reach into the next value.
-    if missing < 0 or stretch.count(b"\n") != newlines + len(integers):
-        return _decode_by_line(data, at)
-    items = [*strings, *map(int, integers)]
-    return _decode_items(data, end + 2, items, missing) if missing else (items, end + 2)
-
-
-@lru_cache(maxsize=1024)
-def _read_head(head: bytes) -> tuple[tuple[bytes, ...], int, int] | None:
-    """Return the strings that an array begins with, how many items follow, and the head's newlines.
-
-    Return None unless the head is an array's length and whole strings, without the last line end.
-    """
-    length, _, data = (head + b"\r\n").partition(b"\r\n")
-    strings, at = [], 0
-    try:
-        while at < len(data):
-            if data[at] != _BULK:
-                return None
-            string, at = _decode_by_line(data, at)
-            strings.append(string)
-        return tuple(strings), int(length[1:]) - len(strings), head.count(b"\n")
-    except EOFError:
-        return None
-
-
-def _decode_items(data: bytes, at: int, items: list[Any], count: int) -> tuple[list[Any], int]:
-    for _ in range(count):
-        if at == len(data):
-            raise EOFError
-        item, at = _decode_one(data, at)
-        items.append(item)
-    return items, at
-
-
-def _decode_by_line(data: bytes, at: int) -> tuple[Any, int]:
     end = data.find(b"\r\n", at)
     if end < 0:
         raise EOFError
@@ -136,5 +135,8 @@ def _decode_by_line(data: bytes, at: int) -> tuple[Any, int]:
         if at + length + 2 > len(data):
             raise EOFError
         return data[at : at + length], at + length + 2
-    items, at = _decode_items(data, at, [], length)
+    items = []
+    for _ in range(length):
+        item, at = _decode_one(data, at)
+        items.append(item)
     return tuple(items) if kind == _PUSH else items, at

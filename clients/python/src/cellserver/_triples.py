@@ -14,6 +14,7 @@ from ._decision import (
     Limit,
     Policy,
     Status,
+    named_policy,
     to_bytes,
     validate_cost,
     validate_limits,
@@ -107,7 +108,7 @@ class RuleTriple:
         self.zero = not rule.count
         self.identity = _escaped(text, _SPECIAL_IN_KEY)  # the caller in this process's counts
         self.key = key if len(text) <= _MAX_IDENTITY_BYTES else self.identity.decode()
-        self.caller = b"%b{%b%b" % (prefix, self.identity, form.key_end)
+        self.caller = b"".join((prefix, b"{", self.identity, form.key_end))
 
     @property
     def stored(self) -> bool:
@@ -180,7 +181,9 @@ def make_triples(
 ) -> list[Triple]:
     """Return the parts of a call, or raise for a mistake in it. `cost` replaces the limits' own."""
     triples: list[Triple] = []
-    for limit in validate_limits(given, key):
+    for limit in given if len(given) == 1 else validate_limits(given, key):
+        if not isinstance(limit, (Limit, Policy)):
+            limit = named_policy(limit)
         caller = key if limit.key is None else limit.key
         if isinstance(limit, Limit):
             triples.append(RuleTriple(prefix, caller, limit))

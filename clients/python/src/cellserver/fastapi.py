@@ -121,7 +121,7 @@ def _solved(argument: object, value: Any) -> Callable[[Any], Any] | None:
 
 
 def _dependency(function: Any) -> Any:
-    """Hide the parameters whose defaults are plain settings, so that FastAPI solves only the rest."""
+    """Hide the parameters that default to plain settings, so that FastAPI need not solve them."""
     signature = inspect.signature(function)
     solved = [
         each
