@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Callable, Sequence
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, fields
 from datetime import timedelta
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Literal
@@ -203,12 +203,15 @@ def retry_after(wait_ms: int) -> float | None:
     return None if wait_ms < 0 else max(wait_ms, 1) / 1000
 
 
+Details = tuple[tuple[Status, ...], Status | None, float | None]  # limits, decisive, retry_after
+
+
 class _Deferrable:
     """Gives Decision a slot that is no field, so that comparing, copying and pickling ignore it."""
 
     __slots__ = ("_source",)
 
-    _source: tuple[Callable[..., Decision], tuple[Any, ...]]
+    _source: tuple[Callable[..., Details], tuple[Any, ...]]
 
 
 @dataclass(frozen=True, slots=True)
@@ -236,27 +239,27 @@ class Decision(_Deferrable):
 
         def __getattr__(self, name):
             """Fill in the fields that `deferred` has left out, at the first use of one."""
-            if name in _DEFERRED_FIELDS:
+            if name in ("limits", "decisive", "retry_after", "blocked"):
                 build, arguments = self._source
-                whole = build(*arguments)
-                for field, set_field in _DEFERRED_FIELDS.items():
-                    set_field(self, getattr(whole, field))
+                limits, decisive, wait = build(*arguments)
+                _set_limits(self, limits)
+                _set_decisive(self, decisive)
+                _set_retry_after(self, wait)
+                _set_blocked(self, False)
             return object.__getattribute__(self, name)
 
 
 # The slots' own setters, which a frozen class does not guard.
 _set_source = vars(_Deferrable)["_source"].__set__
-_set_allowed = vars(Decision)["allowed"].__set__
-_set_error = vars(Decision)["error"].__set__
-_DEFERRED_FIELDS = {
-    name: vars(Decision)[name].__set__ for name in ("limits", "decisive", "retry_after", "blocked")
-}
+_set_allowed, _set_limits, _set_decisive, _set_retry_after, _set_blocked, _set_error = (
+    vars(Decision)[field.name].__set__ for field in fields(Decision)
+)
 
 
-def deferred(allowed: bool, build: Callable[..., Decision], *arguments: Any) -> Decision:
+def deferred(allowed: bool, build: Callable[..., Details], *arguments: Any) -> Decision:
     """Return a decision of the store, and leave its details to `build` until somebody reads them.
 
-    `build` must not raise, and must give an equal decision whenever and however often it runs.
+    `build` must not raise, and must give equal details whenever and however often it runs.
     """
     decision = object.__new__(Decision)
     _set_allowed(decision, allowed)

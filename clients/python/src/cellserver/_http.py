@@ -216,7 +216,7 @@ def _until_more(status: Status, rule: Rule) -> float:
     if rule.algorithm == "bucket":
         # reset_after is the time for all missing tokens, and all but the next take one interval.
         interval = rule.period_ms / 1000 / rule.count
-        wait = round(status.reset_after - (missing - 1) * interval, 6)
+        wait = round((status.reset_after - (missing - 1) * interval) * 1e6) / 1e6
         return min(
             interval if wait <= 0 or (status.remaining and wait > interval) else wait, latest
         )

@@ -12,7 +12,16 @@ from functools import lru_cache
 from operator import itemgetter
 from typing import Any, NamedTuple
 
-from ._decision import Decision, FailureMode, Figures, Status, deferred, retry_after, stored_status
+from ._decision import (
+    Decision,
+    Details,
+    FailureMode,
+    Figures,
+    Status,
+    deferred,
+    retry_after,
+    stored_status,
+)
 from ._local import PLACE_RETRY, Local, blocked
 from ._policies import Terms
 from ._rule import Rule, read_policy_rule
@@ -57,7 +66,7 @@ def read(
         remember_rule(triple, reply, charged, local, now)
         if triple.unlimited:
             return Decision(True)
-        return deferred(not reply[0], _decide_rule, triple, reply, charged)
+        return deferred(not reply[0], _details_of_rule, triple, reply, charged)
     if command == "CL.MTHROTTLE":
         return _read_rules(triples, reply, charged, local, now)
     return _read_limits(triples, reply, charged, local, now)
@@ -79,9 +88,9 @@ def _rule_status(triple: RuleTriple, figures: Figures, charged: bool) -> Status:
     return stored_status(triple.name, triple.rule, cost, triple.limit.fail, figures, triple.key)
 
 
-def _decide_rule(triple: RuleTriple, figures: Figures, charged: bool) -> Decision:
+def _details_of_rule(triple: RuleTriple, figures: Figures, charged: bool) -> Details:
     status = _rule_status(triple, figures, charged)
-    return Decision(not status.exceeded, (status,), status, status.retry_after)
+    return (status,), status, status.retry_after
 
 
 def _read_rules(
@@ -99,19 +108,18 @@ def _read_rules(
         decisive[3] = wait_ms
     for triple, figures in zip(triples, limits, strict=True):
         remember_rule(triple, figures, charged, local, now)
-    return deferred(not refused, _decide_rules, triples, limits, charged, refused, index, wait)
+    return deferred(not refused, _details_of_rules, triples, limits, charged, index, wait)
 
 
-def _decide_rules(
+def _details_of_rules(
     triples: Sequence[RuleTriple],
     limits: Sequence[Figures],
     charged: bool,
-    refused: int,
     index: int,
     wait: float | None,
-) -> Decision:
+) -> Details:
     statuses = tuple(_rule_status(t, f, charged) for t, f in zip(triples, limits, strict=True))
-    return Decision(not refused, statuses, statuses[index], wait)
+    return statuses, statuses[index], wait
 
 
 class _Limit(NamedTuple):
@@ -209,9 +217,7 @@ def _read_limits(
     if barred:
         return blocked(triples[next(iter(barred))], wait, None)
     allowed = verdict == _ALLOWED
-    return deferred(
-        allowed, _decide_limits, triples, layout, answers, charged, allowed, index, wait
-    )
+    return deferred(allowed, _details_of_limits, triples, layout, answers, charged, index, wait)
 
 
 def _barred(layout: _Layout, index: int) -> dict[int, bool]:
@@ -228,15 +234,14 @@ def _barred(layout: _Layout, index: int) -> dict[int, bool]:
     raise ValueError("only a policy can block a caller")
 
 
-def _decide_limits(
+def _details_of_limits(
     triples: Sequence[Any],
     layout: _Layout,
     answers: Sequence[Any],
     charged: bool,
-    allowed: bool,
     index: int,
     wait: float | None,
-) -> Decision:
+) -> Details:
     limits, decisive = [], None
     for limit in layout.limits:
         if not limit.shadow:
@@ -249,7 +254,7 @@ def _decide_limits(
         exceeded = (status for status in limits if status.exceeded)
         decisive = max(exceeded, key=lambda s: s.retry_after or math.inf, default=decisive)
         wait = max(decisive.retry_after or 0, *(each.ban for each in layout.standings)) or None
-    return Decision(allowed, tuple(limits), decisive, wait)
+    return tuple(limits), decisive, wait
 
 
 def _status(limit: _Limit, triple: Any, figures: Figures, charged: bool) -> Status:

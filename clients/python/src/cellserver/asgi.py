@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any
 
 from ._decision import Decision, Refused
-from ._http import header_changes, refusal
+from ._http import EXPOSE_HEADERS, header_changes, refusal
 from ._keys import ClientAddress, header_lines
 from ._limiter import Limiter
 from ._middleware import (
@@ -32,6 +32,8 @@ _Respond = Callable[[Decision | None], Awaitable[None]]
 
 _DENIAL = "websocket.http.response"  # the extension that answers a handshake with any status
 _STARTS = ("http.response.start", "websocket.accept", _DENIAL + ".start")
+_ABSENT = sentinel("_ABSENT")
+_ENCODED_NAMES = {name: name.lower().encode() for name in (*EXPOSE_HEADERS, "Cache-Control")}
 
 
 class RateLimitMiddleware:
@@ -147,9 +149,8 @@ def _pass_up(inner: _Message, scope: _Message, passed: _Message) -> None:
 
     `passed` has what the scope was given before, so that outer middleware's own changes stay.
     """
-    for name, value in list(inner.items()):
-        is_new = name not in passed or passed[name] is not value
-        if is_new and name not in (DECISIONS, RESERVATION):
+    for name, value in dict(inner).items():
+        if passed.get(name, _ABSENT) is not value and name not in (DECISIONS, RESERVATION):
             scope[name] = passed[name] = value
 
 
@@ -200,4 +201,4 @@ def _with_quota(
     if present:
         ours = {name.lower() for name in changes}
         headers = [header for name, header in zip(names, headers, strict=True) if name not in ours]
-    return headers + [(k.lower().encode(), v.encode("latin-1")) for k, v in changes.items() if v]
+    return headers + [(_ENCODED_NAMES[k], v.encode()) for k, v in changes.items() if v]

@@ -2,7 +2,7 @@
 
 import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import nullcontext
+from contextlib import AbstractContextManager, AsyncExitStack, nullcontext
 from functools import partial
 from typing import Any, NoReturn
 
@@ -53,11 +53,17 @@ def rate_limit(
     settings = _settings(limiter, limits, key, address, on_refusal)
 
     async def check(
-        request: HTTPConnection, response: Response, caller: Any = key, chosen: Any = limits
-    ) -> AsyncIterator[Decision]:
+        request: HTTPConnection,
+        response: Response,
+        caller: Any = key,
+        chosen: Any = limits,
+        stack: Any = _exit_stack(),  # noqa: B008
+    ) -> Decision:
         decision = await settings.acheck(request, _solved(key, caller), _solved(limits, chosen))
-        async with _Enforced(settings, request, response, decision):
-            yield Decision(allowed=True) if decision is None else decision
+        if decision is None:
+            return Decision(allowed=True)
+        await _enforce(settings, request, response, decision, stack)
+        return decision
 
     return _dependency(check)
 
@@ -77,7 +83,7 @@ def reserve(
     estimates, and may be a function of the request, or `Depends(...)`. The other arguments are
     those of rate_limit.
     """
-    if tuple(map(int, __version__.split(".")[:2])) < (0, 118):
+    if not _has_exit_stack():
         raise RuntimeError("reserve needs FastAPI 0.118, whose dependencies outlast the response")
     settings = _settings(limiter, limits, key, address, on_refusal)
     if not isinstance(cost, params.Depends):
@@ -96,7 +102,8 @@ def reserve(
             _solved(key, caller),
             _solved(limits, chosen),
         )
-        async with reservation or nullcontext(), _Enforced(settings, request, response, decision):
+        async with reservation or nullcontext():
+            await _enforce(settings, request, response, decision)
             yield reservation
 
     return _dependency(take)
@@ -136,46 +143,64 @@ def _given_later(_: Request) -> NoReturn:
     raise AssertionError("these limits come from a dependency")
 
 
-class _Enforced:
-    """Raises for a refusal. Adds the headers to the route's response, or to its HTTPException."""
+async def _own_exit_stack() -> AsyncIterator[AsyncExitStack]:
+    async with AsyncExitStack() as stack:
+        yield stack
 
-    def __init__(
-        self,
-        settings: Settings,
-        request: HTTPConnection,
-        response: Response,
-        decision: Decision | None,
-    ) -> None:
-        self._settings = settings
-        self._request = request
-        self._response = response
-        self._decision = decision
 
-    async def __aenter__(self) -> None:
-        if (decision := self._decision) is None:
-            return
-        decisions = decisions_in(self._request.scope)
-        decisions.append(decision)
-        if not decision.allowed:
-            try:
-                await _refuse(self._settings, self._request, decision)
-            except AnyHTTPException as error:
-                self._raise_with_headers(error, refused=True)
-        headers = self._response.headers.raw
-        headers[:] = _with_quota(headers, decisions, refused=False)
+def _exit_stack() -> Any:
+    """Return a dependency that gives an exit stack around the route, unless the scope has one."""
+    return None if _has_exit_stack() else Depends(_own_exit_stack)
 
-    async def __aexit__(self, _: object, error: BaseException | None, __: object) -> None:
-        if self._decision is not None and isinstance(error, AnyHTTPException):
-            self._raise_with_headers(error, refused=False)
 
-    def _raise_with_headers(self, error: AnyHTTPException, *, refused: bool) -> NoReturn:
-        headers = (error.headers or {}).items()
-        changes = header_changes(decisions_in(self._request.scope), headers, refused=refused)
-        # An application may raise one instance for all callers, who must not see others' figures.
-        copy = type(error).__new__(type(error))
-        copy.args = error.args
-        vars(copy).update(vars(error), headers=dict(with_changes(headers, changes)))
-        raise copy.with_traceback(error.__traceback__) from error.__cause__
+def _has_exit_stack() -> bool:
+    return tuple(map(int, __version__.split(".")[:2])) >= (0, 118)
+
+
+async def _enforce(
+    settings: Settings,
+    request: HTTPConnection,
+    response: Response,
+    decision: Decision,
+    stack: AsyncExitStack | None = None,
+) -> None:
+    """Raise for a refusal. Add the headers to the route's response, or to its HTTPException."""
+    decisions = decisions_in(request.scope)
+    decisions.append(decision)
+    if not decision.allowed:
+        try:
+            await _refuse(settings, request, decision)
+        except AnyHTTPException as error:
+            _raise_with_headers(error, decisions, refused=True)
+    headers = response.headers.raw
+    headers[:] = _with_quota(headers, decisions, refused=False)
+    # A dependency with `yield` would see the exception through the same stack, but FastAPI takes
+    # as long to enter and leave one as the store takes to decide.
+    if stack := stack or request.scope.get("fastapi_inner_astack"):
+        stack.push(_RouteExit(decisions))
+
+
+class _RouteExit(AbstractContextManager[None]):
+    """Adds the headers to an HTTPException that the route or a later dependency raises."""
+
+    def __init__(self, decisions: list[Decision]) -> None:
+        self._decisions = decisions
+
+    def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
+        if isinstance(error, AnyHTTPException):
+            _raise_with_headers(error, self._decisions, refused=False)
+
+
+def _raise_with_headers(
+    error: AnyHTTPException, decisions: list[Decision], *, refused: bool
+) -> NoReturn:
+    headers = (error.headers or {}).items()
+    changes = header_changes(decisions, headers, refused=refused)
+    # An application may raise one instance for all callers, who must not see others' figures.
+    copy = type(error).__new__(type(error))
+    copy.args = error.args
+    vars(copy).update(vars(error), headers=dict(with_changes(headers, changes)))
+    raise copy.with_traceback(error.__traceback__) from error.__cause__
 
 
 class _OwnRefusal(Exception):
