@@ -4,6 +4,7 @@ import asyncio
 import json
 from copy import deepcopy
 
+import fastapi
 import pytest
 from django.core.handlers.asgi import ASGIHandler
 from django.core.handlers.wsgi import WSGIHandler
@@ -29,7 +30,7 @@ from werkzeug.exceptions import NotFound as FlaskNotFound
 
 import cellserver.django
 import cellserver.flask
-from cellserver import ClientAddress, Header, Limit, Policy, asgi, wsgi
+from cellserver import ClientAddress, Header, Limit, Limiter, Policy, asgi, wsgi
 from cellserver.fastapi import rate_limit
 
 OUTER, INNER = Limit("outer", "9/9d"), Limit("inner", "1/1d")
@@ -419,6 +420,41 @@ def test_middleware_without_limits_in_djangos_list_says_what_to_do(base):
 @pytest.mark.parametrize("name", ["django async view", "django method_decorator"])
 def test_the_key_of_an_async_django_view_may_use_the_database(limiter, name):
     assert SITES[name]((limiter, INNER), {"key": async_unsafe(lambda _: 1)})().status == 200
+
+
+@pytest.mark.parametrize("function", ["limits", "fallback", "address", "on_refusal", "on_decision"])
+def test_every_function_of_an_async_django_view_may_use_the_database(server, function):
+    calls = []
+    use = async_unsafe(lambda *_: calls.append(function))
+    address = type("Address", (ClientAddress,), {"__call__": lambda *_: use() or "a"})()
+    options = {
+        "fallback": {"key": Header("X-Key", use)},
+        "address": {"address": address},
+        "on_refusal": {"on_refusal": use},
+    }.get(function, {})
+    limits = (lambda _: use() or OFF) if function == "limits" else OFF
+    with Limiter(server.url, on_decision=use if function == "on_decision" else None) as own:
+        assert SITES["django async view"]((own, limits), options)().status == 429
+    assert calls == [function]
+
+
+def test_an_async_django_view_without_functions_needs_no_thread(limiter, monkeypatch):
+    monkeypatch.setattr(cellserver.django, "sync_to_async", None)
+    site = SITES["django async view"]((limiter, INNER), {"key": Header("X-Key")})
+    assert [site().status, site().status] == [200, 429]
+
+
+@pytest.mark.parametrize("version", ["0.117.1", fastapi.__version__])
+def test_the_exception_of_a_fastapi_route_gets_the_headers(limiter, monkeypatch, version):
+    async def route():
+        raise HTTPException(404)
+
+    monkeypatch.setattr("cellserver.fastapi.__version__", version)
+    app = FastAPI(dependencies=[rate_limit(limiter, OUTER)])
+    app.get("/")(route)
+    status, fields, _ = call(app)
+    assert (status, fields["x-ratelimit-remaining"]) == (404, "8")
+    assert "parameters" not in app.openapi()["paths"]["/"]["get"]
 
 
 def test_flask_functions_see_the_signed_in_user(limiter):

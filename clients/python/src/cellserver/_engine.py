@@ -73,7 +73,8 @@ class Engine:
         self._lacking: dict[object, float] = {}  # the Unix time when each command was last rejected
 
     def lacks(self, command: object) -> bool:
-        return 0 <= time.time() - self._lacking.get(command, 0) < _RETRY_COMMAND
+        since = self._lacking.get(command)
+        return since is not None and 0 <= time.time() - since < _RETRY_COMMAND
 
     def note_lack(self, command: object, error: StoreError) -> None:
         self._lacking[command] = time.time()

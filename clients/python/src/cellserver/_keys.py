@@ -7,10 +7,12 @@ import re
 from collections.abc import Callable, Iterable
 from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network
-from socket import inet_aton, inet_ntoa
+from socket import inet_aton
 from typing import Any
 
-_IP = bytes  # an address as 4 or 16 bytes, since the objects of ipaddress are slow to make
+# An IPv4 address as its usual text, or an IPv6 address as 16 bytes. Most requests bring the former,
+# which is their key as it stands, and the objects of ipaddress are slow to make.
+_IP = str | bytes
 
 UNKNOWN = "unknown"  # the key of all clients without an address
 
@@ -196,12 +198,13 @@ class ClientAddress:
 
     def _trusts(self, address: _IP) -> bool:
         for first, last in self._trusted:
-            if len(first) == len(address) and first <= address <= last:
+            packed = inet_aton(address) if isinstance(address, str) else address
+            if len(first) == len(packed) and first <= packed <= last:
                 return True
         return False
 
 
-def _first_and_last(network: IPv4Network | IPv6Network) -> tuple[_IP, _IP]:
+def _first_and_last(network: IPv4Network | IPv6Network) -> tuple[bytes, bytes]:
     return network.network_address.packed, network.broadcast_address.packed
 
 
@@ -220,7 +223,7 @@ def _network(text: str) -> IPv4Network | IPv6Network:
 def _parse(text: str) -> _IP | None:
     text = text.strip(" \t")
     if _IPV4.fullmatch(text):
-        return inet_aton(text)
+        return text
     return _parse_short(text) if len(text) <= _MAX_ADDRESS_LENGTH else None
 
 
@@ -236,17 +239,17 @@ def _parse_short(text: str) -> _IP | None:
         address = ip_address(text)
     except ValueError:
         return None
-    if isinstance(address, IPv6Address) and address.ipv4_mapped:
-        return address.ipv4_mapped.packed
-    return address.packed
+    if isinstance(address, IPv4Address):
+        return str(address)
+    return str(address.ipv4_mapped) if address.ipv4_mapped else address.packed
 
 
 def _key(client: _IP, ipv6_bits: int) -> str:
-    return inet_ntoa(client) if len(client) == 4 else _ipv6_key(client, ipv6_bits)
+    return client if isinstance(client, str) else _ipv6_key(client, ipv6_bits)
 
 
 @lru_cache(maxsize=4096)
-def _ipv6_key(packed: _IP, ipv6_bits: int) -> str:
+def _ipv6_key(packed: bytes, ipv6_bits: int) -> str:
     client = IPv6Address(packed)
     if client in _NAT64_WELL_KNOWN:
         translated = IPv4Address(packed[12:])

@@ -62,26 +62,30 @@ def check(
 
     It reports the decision, unless that is only one try of a waiting call.
     """
-    decision = None
-    identity, kind = triples[0].identity, type(triples[0])
-    for t in triples:
-        if t.zero or t.unlimited or t.identity != identity or type(t) is not kind:
-            break
-    else:
+    first, several, decision = triples[0], len(triples) > 1, None
+    if _fit_one_check(engine, triples) if several else not (first.zero or first.unlimited):
+        name, command = check_command(triples)
+        call = engine.ask(command, triples, deadline)
+        if engine.store:
+            yield call
         # A policy that the store rejects must not keep it from deciding on the others.
-        several, rejections = kind is PolicyTriple and len(triples) > 1, engine.rejections
-        if not (several and rejections and any(rejections.of(t, False) for t in triples)):
-            name, command = check_command(triples)
-            call = engine.ask(command, triples, deadline)
-            if engine.store:
-                yield call
-            if not (several and rejections.note(call.outcome)):
-                decision = engine.conclude(name, triples, call.outcome)
-                if decision.error and decision.allowed:
-                    engine.owe(call, triples)
+        if not (several and engine.rejections.note(call.outcome)):
+            decision = engine.conclude(name, triples, call.outcome)
+            if decision.error and decision.allowed:
+                engine.owe(call, triples)
     if decision is None:
         decision = yield from Request(engine, triples, reserving=False, deadline=deadline).take()
     return engine.reporter.decided(decision) if deadline is None else decision
+
+
+def _fit_one_check(engine: Engine, triples: Sequence[Triple]) -> bool:
+    """Report whether they are rules that count, or policies that the store takes, of one caller."""
+    identity, kind = triples[0].identity, type(triples[0])
+    for t in triples:
+        if t.zero or t.unlimited or t.identity != identity or type(t) is not kind:
+            return False
+    rejections = engine.rejections
+    return not (rejections and any(rejections.of(t, False) for t in triples))
 
 
 def _caller_and_kind(triple: Triple) -> Hashable:

@@ -77,6 +77,8 @@ class Reservation:
         more = self._by_triple(cost)
         with self._lock:
             costs = {i: self._reported.get(i, 0) + tokens for i, tokens in more.items()}
+            for tokens in costs.values():
+                validate_cost(tokens)
             self._report(costs, more)
 
     def take(self) -> Reservation:
@@ -137,8 +139,8 @@ class Reservation:
         if is_by_name(cost):
             return by_name(self._triples, cost)
         validate_cost(cost)
-        chosen = [self._triples[i] for i in self._variable]
-        if len(chosen) > 1 and len(names := sorted({triple.name for triple in chosen})) > 1:
+        chosen = [self._triples[i] for i in self._variable] if len(self._variable) > 1 else []
+        if chosen and len(names := sorted({triple.name for triple in chosen})) > 1:
             named = {max(chosen, key=lambda triple: triple.cost).name: cost}
             raise ValueError(f"each of {names} could take it, so name the cost, as in {named}")
         return dict.fromkeys(self._variable, cost)
@@ -148,8 +150,6 @@ class Reservation:
 
     def _report(self, costs: dict[int, int], added: dict[int, int] | None = None) -> None:
         """Set the costs of some triples, which may come from adding to them."""
-        for tokens in costs.values():
-            validate_cost(tokens)
         with self._lock:
             if self._settled and not self._closed:
                 raise RuntimeError("the reservation has ended: use charge() for a further cost")

@@ -72,27 +72,25 @@ def _split_arrays(data: bytes) -> list[Any]:
     outer = []
     for stretch in data[1:-2].split(b"\r\n*"):
         head, *integers = stretch.split(b"\r\n:")
-        if len(head) > _MAX_HEAD_BYTES:
-            raise ValueError("a head is too long for the cache")
         length, strings = _read_head(head)
         array = [*strings, *map(int, integers)]
         items.append(array)
         missing -= 1
-        if len(array) < length:
+        if len(array) != length:  # if it has too many, it never becomes whole
             outer.append((items, missing))
             items, missing = array, length - len(array)
-        elif len(array) > length:
-            raise ValueError("values follow that are not the array's own")
         while not missing:
             items, missing = outer.pop()
     if outer:
-        raise ValueError("the last reply is cut short")
+        raise ValueError("an array is cut short, or followed by an integer")
     return replies
 
 
 @lru_cache(maxsize=1024)
 def _read_head(head: bytes) -> tuple[int, tuple[bytes, ...]]:
     """Return an array's length and its first strings. Raise unless the head is just those."""
+    if len(head) > _MAX_HEAD_BYTES:
+        raise ValueError("the head is too long for the cache")
     length, _, data = (head + b"\r\n").partition(b"\r\n")
     strings, rest = _decode_by_line(data)
     if rest or not all(isinstance(each, bytes) for each in strings):

@@ -3,6 +3,8 @@
 from collections.abc import Awaitable, Callable, Iterable, MutableMapping
 from contextlib import nullcontext
 from functools import partial
+from itertools import compress, repeat
+from operator import is_not
 from typing import Any
 
 from ._decision import Decision, Refused
@@ -28,7 +30,6 @@ _Message = MutableMapping[str, Any]
 _Receive = Callable[[], Awaitable[_Message]]
 _Send = Callable[[_Message], Awaitable[None]]
 _Application = Callable[..., Awaitable[None]]
-_Respond = Callable[[Decision | None], Awaitable[None]]
 
 _DENIAL = "websocket.http.response"  # the extension that answers a handshake with any status
 _STARTS = ("http.response.start", "websocket.accept", _DENIAL + ".start")
@@ -63,10 +64,12 @@ class RateLimitMiddleware:
             return await self.app(scope, receive, send)
         # The specification asks for a copy. Its headers may be an iterator, which can be read once.
         inner = {**scope, "headers": list(scope.get("headers") or ())}
-        await self._limit(inner, partial(self._respond, scope, inner, receive, send))
+        await self._limit(scope, inner, receive, send)
 
-    async def _limit(self, scope: _Message, respond: _Respond) -> None:
-        await respond(await self._settings.acheck(scope))
+    async def _limit(
+        self, scope: _Message, inner: _Message, receive: _Receive, send: _Send
+    ) -> None:
+        await self._respond(scope, inner, receive, send, await self._settings.acheck(inner))
 
     async def _respond(
         self,
@@ -129,11 +132,13 @@ class ReserveMiddleware(RateLimitMiddleware):
         self._settings.validate_estimate(cost)
         self._cost = cost
 
-    async def _limit(self, scope: _Message, respond: _Respond) -> None:
-        decision, reservation = await self._settings.areserve(scope, self._cost)
+    async def _limit(
+        self, scope: _Message, inner: _Message, receive: _Receive, send: _Send
+    ) -> None:
+        decision, reservation = await self._settings.areserve(inner, self._cost)
         async with reservation or nullcontext():
-            scope[RESERVATION] = reservation
-            await respond(decision)
+            inner[RESERVATION] = reservation
+            await self._respond(scope, inner, receive, send, decision)
 
 
 async def refusal_response(request: Any, error: Exception) -> Any:
@@ -149,9 +154,13 @@ def _pass_up(inner: _Message, scope: _Message, passed: _Message) -> None:
 
     `passed` has what the scope was given before, so that outer middleware's own changes stay.
     """
-    for name, value in dict(inner).items():
-        if passed.get(name, _ABSENT) is not value and name not in (DECISIONS, RESERVATION):
-            scope[name] = passed[name] = value
+    current = dict(inner)
+    # Few of a scope's many entries change, so they are compared without a loop in Python.
+    former = map(passed.get, current, repeat(_ABSENT))
+    for name in compress(current, map(is_not, current.values(), former, strict=True)):
+        passed[name] = current[name]
+        if name not in (DECISIONS, RESERVATION):
+            scope[name] = current[name]
 
 
 async def _send_refusal(
