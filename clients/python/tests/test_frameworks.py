@@ -445,12 +445,18 @@ def test_an_async_django_view_without_functions_needs_no_thread(limiter, monkeyp
 
 
 @pytest.mark.parametrize("version", ["0.117.1", fastapi.__version__])
-def test_the_exception_of_a_fastapi_route_gets_the_headers(limiter, monkeypatch, version):
+def test_an_exception_from_inside_a_fastapi_limit_gets_the_headers(limiter, monkeypatch, version):
     async def route():
-        raise HTTPException(404)
+        raise KeyError
+
+    async def not_found():
+        try:
+            yield
+        except KeyError:
+            raise HTTPException(404) from None
 
     monkeypatch.setattr("cellserver.fastapi.__version__", version)
-    app = FastAPI(dependencies=[rate_limit(limiter, OUTER)])
+    app = FastAPI(dependencies=[rate_limit(limiter, OUTER), Depends(not_found)])
     app.get("/")(route)
     status, fields, _ = call(app)
     assert (status, fields["x-ratelimit-remaining"]) == (404, "8")

@@ -2,7 +2,7 @@
 
 import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import AbstractContextManager, AsyncExitStack, nullcontext
+from contextlib import AsyncExitStack, nullcontext
 from functools import partial
 from typing import Any, NoReturn
 
@@ -177,18 +177,14 @@ async def _enforce(
     # A dependency with `yield` would see the exception through the same stack, but FastAPI takes
     # as long to enter and leave one as the store takes to decide.
     if stack := stack or request.scope.get("fastapi_inner_astack"):
-        stack.push(_RouteExit(decisions))
+        # `push` takes microseconds to learn that it was given a function, and then does this.
+        getattr(stack, "_push_exit_callback", stack.push)(partial(_after_route, decisions))
 
 
-class _RouteExit(AbstractContextManager[None]):
-    """Adds the headers to an HTTPException that the route or a later dependency raises."""
-
-    def __init__(self, decisions: list[Decision]) -> None:
-        self._decisions = decisions
-
-    def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
-        if isinstance(error, AnyHTTPException):
-            _raise_with_headers(error, self._decisions, refused=False)
+def _after_route(decisions: list[Decision], _: object, error: object, __: object) -> None:
+    """Add the headers to an HTTPException that the route or a later dependency has raised."""
+    if isinstance(error, AnyHTTPException):
+        _raise_with_headers(error, decisions, refused=False)
 
 
 def _raise_with_headers(
