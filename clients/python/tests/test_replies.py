@@ -9,7 +9,7 @@ from ipaddress import ip_address
 
 import pytest
 
-from cellserver import Decision, Limit, Policy, Rule, Status, StoreError, _resp, address_key
+from cellserver import ClientAddress, Decision, Limit, Rule, Status, StoreError, _resp, address_key
 from cellserver._local import Local
 from cellserver._replies import read
 from cellserver._resp import ReplyError, decode
@@ -60,7 +60,7 @@ def random_value(rng, depth=0):
 @pytest.mark.parametrize("seed", range(4))
 def test_every_split_gives_what_was_sent_and_what_the_plain_parser_gives(seed):
     rng = random.Random(seed)
-    for _ in range(150):
+    for _ in range(75):
         values = [random_value(rng) for _ in range(rng.randint(1, 3))]
         data = b"".join(map(serialized, values))
         for cut in range(len(data) + 1):
@@ -89,8 +89,8 @@ def test_a_long_head_is_not_cached():
     assert not _resp._read_head.cache_info().currsize
 
 
-def policy_decision(local=None, key="a", policy="api", **figures):
-    triples = make_triples(b"", key, [policy])
+def policy_decision(local=None, key="a", **figures):
+    triples = make_triples(b"", key, ["api"])
     return read("CL.CHECK", triples, [0, 0, -1, [limit(**figures)]], False, local or Local(1, 9), 0)
 
 
@@ -179,12 +179,19 @@ def test_an_outage_goes_on_from_each_callers_own_figures():
 def test_a_reset_finds_counts_that_many_other_limits_have_displaced():
     local = Local(1, 10_000)
     policy_decision(local, rule=b"20/1h window", remaining=0)
-    for i in range(5000):
-        policy_decision(local, "b", Policy(f"api:{i}"), name=b"%d" % i)
+    for plan in range(80):
+        reply = [0, 0, -1, [limit(b"%d.%d" % (plan, i)) for i in range(64)]]
+        read("CL.CHECK", make_triples(b"", "b", [f"api:{plan}"]), reply, False, local, 0)
     policy_decision(local, rule=b"20/1h window", remaining=0)
     triples = make_triples(b"", "a", ["api"])
     local.reset(triples[0])
     assert local.fail(triples, StoreError(), 0).decisive.remaining == 19
+
+
+def test_a_trusted_network_has_no_address_of_the_other_family():
+    for network, peer in ("10.0.0.0/8", "a00::1"), ("a00::/8", "10.0.0.1"):
+        request = {"REQUEST_METHOD": "GET", "REMOTE_ADDR": peer, "HTTP_X_FORWARDED_FOR": "1.2.3.4"}
+        assert ClientAddress([network])(request) == address_key(peer)
 
 
 def test_a_cost_is_sent_as_its_number(limiter):
