@@ -11,11 +11,19 @@ import threading
 import time
 from collections.abc import Callable, Generator, Iterable
 from contextlib import closing, suppress
-from typing import Any
+from typing import Any, Protocol
 
 from ._errors import NotRun, Unanswered
 from ._report import log
 from ._resp import Command
+
+
+class Carrier(Protocol):
+    """What a call needs of the node that has queued it."""
+
+    def flush(self) -> None: ...
+    def drive(self, call: Call) -> None: ...
+    def drive_async(self, call: Call, loop: asyncio.AbstractEventLoop) -> None: ...
 
 
 class Call:
@@ -26,6 +34,7 @@ class Call:
     """
 
     keep = False  # send it even if the caller has left
+    attended = False  # although it is kept, it stays queued until its caller waits or flushes
     may_probe = True  # it may be the call that tries a store which is failing
     urgent = False  # it passes an open circuit breaker
     repeatable = True  # it may be sent again although the store may have run it
@@ -48,9 +57,9 @@ class Call:
     redirected_at = 0.0
     deadline = 0.0  # on its node's clock
     max_wait = 0.0  # the seconds after which a thread stops waiting, whatever its node does
-    flush: Callable[[], None]  # has its node send what is queued
+    node: Carrier | None = None
+    waiter: Any = None  # a lock or a bell to release, or a future to complete
 
-    _waiter: Any = None  # a lock to release or a future to complete
     _callbacks: list[Callable[[], None]] | None = None  # at most one; whoever pops it runs it
 
     def __init__(self, words: Command, key: bytes = b"") -> None:
@@ -62,12 +71,19 @@ class Call:
             result = Unanswered(str(result))
         self.result = result
         self.ended = True
-        self.tell(result)
+        if not self.done:
+            self.outcome = result
+            self.done = True
 
     def tell(self, outcome: Any) -> None:
         if not self.done:
             self.outcome = outcome
             self.done = True
+
+    def flush(self) -> None:
+        """Have the node's thread send what is queued, and read the replies."""
+        if self.node:
+            self.node.flush()
 
     def then(self, callback: Callable[[], None]) -> None:
         """Run it once the submitted call is done: now, or in the node's thread without blocking."""
@@ -86,29 +102,41 @@ class Call:
             log.exception("the reply to a waiting call could not be used")
 
     def wait(self) -> None:
+        try:
+            if self.node and not self.done:
+                self.node.drive(self)
+            if not self.done:
+                self._wait_for_node()
+            self.left = True
+        except BaseException:
+            self.left = True
+            self.flush()
+            raise
+
+    def _wait_for_node(self) -> None:
         lock = threading.Lock()
         lock.acquire()
-        self._waiter = lock
-        try:
-            if not self.done:
-                self.flush()
-                # The node's thread ends the wait, unless it cannot run: at the interpreter's end,
-                # or if the garbage collector has made this call in that very thread.
-                if not lock.acquire(timeout=self.max_wait):
-                    self.tell(Unanswered("store: no reply within the timeout"))
-        finally:
-            self.left = True
+        self.waiter = lock
+        if not self.done:
+            self.flush()
+            # The node's thread ends the wait, unless it cannot run: at the interpreter's end,
+            # or if the garbage collector has made this call in that very thread.
+            if not lock.acquire(timeout=self.max_wait):
+                self.tell(Unanswered("store: no reply within the timeout"))
 
     async def wait_async(self) -> None:
-        loop = asyncio.get_running_loop()
-        future = loop.create_future()
-        self._waiter = future
         try:
+            loop = asyncio.get_running_loop()
+            self.waiter = future = loop.create_future()
             if not self.done:
-                loop.call_soon(self.flush)  # so the calls of one turn of the loop share a write
+                if self.node:
+                    self.node.drive_async(self, loop)
                 await future
-        finally:
             self.left = True
+        except BaseException:
+            self.left = True
+            self.flush()
+            raise
 
 
 def wake(calls: Iterable[Call]) -> None:
@@ -117,7 +145,7 @@ def wake(calls: Iterable[Call]) -> None:
     for call in calls:
         if call._callbacks and call.done:
             call._run_callback()
-        waiter = call._waiter
+        waiter = call.waiter
         if not call.done or call.left or waiter is None:
             continue
         if isinstance(waiter, asyncio.Future):
@@ -128,6 +156,19 @@ def wake(calls: Iterable[Call]) -> None:
     for loop, waiting in futures.items():
         with suppress(RuntimeError):  # the loop was closed
             loop.call_soon_threadsafe(_complete, waiting)
+
+
+def wake_in_loop(calls: Iterable[Call], loop: asyncio.AbstractEventLoop) -> list[Call]:
+    """Wake the tasks of the running loop whose calls are done, and return the other calls."""
+    others = []
+    for call in calls:
+        future = call.waiter
+        is_own = isinstance(future, asyncio.Future) and future.get_loop() is loop
+        if is_own and call.done and not future.done():
+            future.set_result(None)
+        else:
+            others.append(call)
+    return others
 
 
 def _complete(futures: list[asyncio.Future[None]]) -> None:

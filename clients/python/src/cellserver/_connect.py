@@ -91,9 +91,11 @@ class Connection:
         """Write what the socket takes, and keep the rest in `unsent`."""
         park_if_forked(self._pid)
         self.unsent += data
-        with suppress(*_WOULD_BLOCK):
+        try:
             while self.unsent:
                 self.unsent = self.unsent[self.socket.send(self.unsent) :]
+        except _WOULD_BLOCK:
+            pass
 
     def receive(self) -> list[Any]:
         """Return replies that have arrived. A readable socket may hold only TLS's own messages."""

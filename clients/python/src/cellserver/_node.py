@@ -1,10 +1,12 @@
 """Sends commands to one master as they arrive, and tells their callers in time.
 
-A thread owns the connection, so that threads and event loops all share its pipeline, and no caller
-is ever held up in DNS, a handshake or a socket. A caller only waits for its Call, and may leave.
+Threads and event loops all share one connection, and one state machine, which runs in whoever holds
+that connection. While it is idle and healthy, the node's thread lends it out, and a caller writes
+its call and reads the reply itself. Whatever else happens, the thread takes the connection back
+until all calls have ended. So no caller is ever held up in DNS or a handshake, and any may leave.
 
 A process that is short of CPU must not give up on a store that answers at once. So deadlines are on
-a clock that runs only while the thread waits for the store, and that takes a long pause for a short
+a clock that runs only while a call waits for the store, and that takes a long pause for a short
 one. For the same reason a burst is written a part at a time, and a call's timeout starts when it
 is written.
 
@@ -14,21 +16,26 @@ they count as never written. Without it, as after a crash, the store may have ru
 repeatable call is then sent again, once, and it may count twice.
 """
 
+import select
 import threading
+from asyncio import AbstractEventLoop
 from collections import deque
 from contextlib import suppress
 from typing import Any, Protocol
+from weakref import WeakValueDictionary
 
 from ._breaker import Breaker
-from ._call import Call, wake
+from ._call import Call, wake, wake_in_loop
 from ._connect import CONNECT_TIMEOUT, PEER_CLOSED, Connection
 from ._dialer import Dialer
 from ._errors import Address, NoRoom, NotRun, Rejected, StoreError, Unanswered, store_error
+from ._loan import Loan
 from ._login import LoginRecord
-from ._poller import Poller
+from ._poller import Bell, Poller
 from ._process import start_thread, uptime
 from ._report import log
 from ._resp import ReplyError, encode
+from ._watch import LoopWatch, ThreadWatch
 
 _MAX_IN_FLIGHT = 2000  # calls; a server answers them in a few milliseconds
 _DEAD_AFTER = 5.0  # seconds of silence, past the timeout, after which a connection is replaced
@@ -41,6 +48,7 @@ _MAX_STALLED_CALLS = 10_000
 
 _TIMED_OUT = "no reply within the timeout"
 _CLOSED = "the limiter was closed"
+_INTERRUPTED = "a caller was interrupted while it used the connection"
 
 _REDIRECTIONS = ("MOVED", "ASK", "TRYAGAIN")
 _DEMOTIONS = ("READONLY", "CLUSTERDOWN")  # on a new connection, the name may lead to a new master
@@ -69,6 +77,7 @@ class Node:
         self._breaker = Breaker()
         self._clock = 0.0  # seconds
         self._answered_at = 0.0  # on that clock
+        self._written_at = 0.0  # the uptime of the last write
         self._tick = min(max(timeout / 10, 0.001), 0.01)
 
         # A call moves down through these, each of which has the oldest first.
@@ -76,20 +85,30 @@ class Node:
         self._unsent: deque[Call] = deque()
         self._sent: deque[Call] = deque()
         self._overdue: deque[Call] = deque()  # their callers were told of a timeout
+        self._redirected: list[tuple[Call, ReplyError]] = []
         self._to_wake: list[Call] = []
         # The uptime of the first timeout or the last reply since. The node's clock would not do:
         # it hardly advances in a process that is frozen between requests.
         self._silent_since = 0.0
 
         self._connection: Connection | None = None
+        self._fault: Exception | None = None  # that a caller has met on the connection
         self._demoted = False  # the connection is replaced once it has answered all
         self._connect_by = 0.0  # until then, calls wait for the connection beyond their timeout
         self._retired = False
         self._closed = False
         self._aborted = False
 
-        self._poller = Poller(pid)
-        self.flush = self._poller.wake
+        self._bell = Bell()
+        try:
+            self._poller = Poller(pid)
+        except OSError:
+            self._bell.close()
+            raise
+        self.loan = Loan(self._poller)
+        self.flush = self.loan.recall
+        self._thread_watch = ThreadWatch(self._bell, self._tick, pid)
+        self._loop_watches = WeakValueDictionary[int, LoopWatch]()  # by the id() of their loops
         self._dialer = Dialer(lambda: router.connect(self), self.flush)
         self._thread: threading.Thread | None = None
 
@@ -106,8 +125,9 @@ class Node:
             self._thread.join(seconds)
 
     def submit(self, call: Call) -> None:
-        """Queue the call until the next `flush`, or finish it at once."""
-        if (refusal := self._breaker.refusal(call)) and not self._may_answer(call):
+        """Queue the call until it is driven or flushed, or finish it at once."""
+        refusal = self._breaker.failures and self._breaker.refusal(call)
+        if refusal and not self._may_answer(call):
             return call.finish(refusal)
         if (
             self._clock - self._answered_at >= _STALLED_AFTER
@@ -116,7 +136,7 @@ class Node:
             return call.finish(
                 store_error(self.address, "no reply, and too many calls are waiting")
             )
-        call.flush = self.flush
+        call.node = self
         call.max_wait = 2 * (self._timeout + call.grace) + CONNECT_TIMEOUT + _DEAD_AFTER
         self._arrived.append(call)
 
@@ -136,28 +156,136 @@ class Node:
         self._closed = True
         self.flush()
 
+    def drive(self, call: Call) -> None:
+        """Try to make a queued call in this thread. Unless it is done then, `flush` must follow."""
+        if self.loan.step(self._write_alone, call) and self._thread_watch.wait(call):
+            self.loan.step(self._read_alone, call)
+
+    def drive_async(self, call: Call, loop: AbstractEventLoop) -> None:
+        """Have the running event loop make a queued call, or else pass it to the node's thread."""
+        if not (watch := self._loop_watches.get(id(loop))):
+            watch = LoopWatch(loop, self.loan, self._write_in_loop, self._read_in_loop, self._tick)
+            self._loop_watches[id(loop)] = watch
+        watch.add(call)
+
+    def _write_alone(self, call: Call) -> bool:
+        """A blocking caller serves no other call, since a signal may end its step at any point."""
+        watch = self._thread_watch
+        if self._sent or len(self._arrived) != 1 or (watch.call and not watch.call.left):
+            return False
+        watch.call = call
+        return self._step(writing=True) and not self._to_wake
+
+    def _read_alone(self, call: Call) -> bool:
+        if len(self._sent) != 1 or not self._step(writing=False) or self._to_wake != [call]:
+            return False
+        self._to_wake.clear()
+        return True
+
+    def _write_in_loop(self, watch: LoopWatch) -> bool:
+        assert self._connection
+        if watch.socket is not self._connection.socket:
+            try:
+                watch.watch(self._connection.socket)
+            except NotImplementedError, OSError:
+                return False
+        if self._sent:
+            self._advance_clock(self._written_at)
+        return self._step(writing=True) and (not self._to_wake or self._wake_in_loop(watch.loop))
+
+    def _read_in_loop(self, loop: AbstractEventLoop) -> bool:
+        return self._step(writing=False) and self._wake_in_loop(loop)
+
+    def _wake_in_loop(self, loop: AbstractEventLoop) -> bool:
+        self._to_wake = wake_in_loop(self._to_wake, loop)
+        return not self._to_wake
+
+    def _step(self, *, writing: bool) -> bool:
+        """Write or read in a caller. Report whether that leaves nothing for the node's thread."""
+        assert self._connection
+        try:
+            self._write() if writing else self._read()
+        except (OSError, ValueError, RecursionError) as cause:
+            if isinstance(cause, TimeoutError) and cause.errno is None:
+                raise  # the socket never waits, so this is from a signal's handler
+            self._fault = cause
+            return False
+        return not (self._unsent or self._connection.unsent or self._redirected or self._demoted)
+
     def _run(self) -> None:
         self._poller.start()
-        while not self._closed or self._arrived or self._unsent or self._sent or self._overdue:
+        was_lent = False
+        while not self._closed or self._has_calls():
             try:
+                if fault := self._fault:
+                    self._fault = None
+                    raise fault
                 now = uptime()  # before the read, so that a pause is not taken for silence
-                if self._sleep():
+                if was_lent or self._sleep():
                     self._read()
                 if self._aborted:
                     break
                 if self._overdue and now >= self._silent_since + _DEAD_AFTER:
                     self._disconnect(_TIMED_OUT)
                 self._write()
+                if self._tend_connection():
+                    self._write()
                 self._expire()
             except PEER_CLOSED as cause:
                 self._requeue(cause)
                 self._disconnect(cause)
             except Exception as cause:
                 self._disconnect(cause)
-            wake(self._to_wake)
-            self._to_wake.clear()
+            self._redirect()
+            to_wake, self._to_wake = self._to_wake, []
+            was_lent = self.loan.lend(self._is_idle)  # first, or the next call would find it taken
+            wake(to_wake)
+            if was_lent:
+                self._end_loan()
+        self._redirect()
         self._disconnect("the connection was closed before the reply")
         self.end(_CLOSED)
+
+    def _has_calls(self) -> bool:
+        return bool(self._arrived or self._unsent or self._sent or self._overdue)
+
+    def _is_idle(self) -> bool:
+        """Report whether callers can do without the thread. Windows has no poll() for them."""
+        healthy = self._connection and not (self._demoted or self._breaker.failures)
+        return bool(healthy) and not (self._has_calls() or self._closed) and hasattr(select, "poll")
+
+    def _end_loan(self) -> None:
+        interrupted = self.loan.take_back()
+        self._loop_watches.clear()  # an exception may have left one of them out of order
+        if self._sent:
+            self._advance_clock(self._written_at)
+        if interrupted:
+            self._recover()
+
+    def _recover(self) -> None:
+        """Treat the connection as crashed, since the position in its stream is in doubt.
+
+        The step may have lost replies, so not even the closing notice tells which calls have run.
+        It has lost no call, since each joins its next queue before it leaves the last.
+        """
+        self._fault = None
+        for earlier, later in (self._arrived, self._unsent), (self._unsent, self._sent):
+            if earlier and later and earlier[0] is later[-1]:
+                earlier.popleft()
+        redirected = [call for call, _ in self._redirected]
+        for queue in self._unsent, self._sent:
+            if queue and (queue[0].ended or queue[0] in redirected):
+                call = queue.popleft()
+                self._to_wake.append(call)
+                if call.ended:
+                    call.tell(call.result)
+        self._repeat(_INTERRUPTED, unwritten_bytes=0)
+        self._disconnect(_INTERRUPTED)
+
+    def _redirect(self) -> None:
+        if self._redirected:
+            redirected, self._redirected = self._redirected, []
+            self._router.redirect(self, redirected)
 
     def end(self, cause: object) -> None:
         """Fail the queued calls of a node that will get no more, and free its descriptors."""
@@ -165,109 +293,109 @@ class Node:
             self._finish(call, store_error(self.address, cause))
         wake(self._to_wake)
         self._poller.close()
+        self._bell.close()
         self._dialer.close()
 
     def _sleep(self) -> bool:
         """Wait for something to do, and report whether the socket is ready."""
+        if connection := self._connection:
+            self._poller.watch(connection.socket, writing=bool(connection.unsent))
         if not (self._unsent or self._sent or self._overdue):
             return self._poller.sleep(None, lambda: self._has_work() or self._closed)
         start = uptime()
         ready = self._poller.sleep(self._tick, self._has_work)
-        self._clock += min(uptime() - start, 2 * self._tick)
+        self._advance_clock(start)
         return ready
+
+    def _advance_clock(self, since: float) -> None:
+        self._clock += min(uptime() - since, 2 * self._tick)
 
     def _has_work(self) -> bool:
         must_dial = self._unsent and not (self._connection or self._dialer.busy)
         return bool(self._arrived or self._dialer.result or must_dial)
 
     def _write(self) -> None:
-        must_look = bool(self._unsent)  # a call that is not repeatable may be about to go out
-        while self._arrived:
-            call = self._arrived.popleft()
+        """Queue the calls that have arrived, and write as many as the connection takes."""
+        arrived, unsent, sent = self._arrived, self._unsent, self._sent
+        # A call that is not repeatable would be lost on a connection that is closed already, and a
+        # check would be in doubt. Nobody watches an idle connection for that.
+        must_look = bool(unsent or (arrived and not sent))
+        while arrived:
+            call = arrived[0]
             call.deadline = self._clock + self._timeout
             must_look |= not call.repeatable
-            self._unsent.append(call)
-        while self._retired and self._unsent:
-            self._to_wake.append(self._unsent[0])
-            self._router.resubmit(self._unsent.popleft())
-        if must_look:  # or such a call would be lost on a connection that is closed already
-            self._read(to_end=True)
-        if self._demoted and not (self._sent or self._overdue):
-            self._disconnect("")
-        if not self._connection:
-            self._connect()
-        if not self._connection:
+            unsent.append(call)
+            arrived.popleft()
+        if not (connection := self._connection):
             return
+        if must_look:
+            self._read(to_end=True)
         commands = []
-        while self._unsent and self._takes_calls() and len(self._sent) < _MAX_IN_FLIGHT:
-            call = self._unsent.popleft()
-            if (call.left and not call.keep) or uptime() >= call.send_by:
+        self._written_at = now = uptime()
+        takes_calls = self._takes_calls()
+        while unsent and takes_calls and len(sent) < _MAX_IN_FLIGHT:
+            call = unsent[0]
+            if (call.left and not call.keep) or now >= call.send_by:
                 self._finish(call, store_error(self.address, "it was too late to send the call"))
-                continue
-            if call.asking:
-                call.asking.grace = call.grace
-            for each in (call.asking, call) if call.asking else (call,):
-                each.deadline = self._clock + self._timeout
-                each.written = True
-                self._sent.append(each)
-                commands.append(encode(each.words))
-        if commands or self._connection.unsent:
-            self._connection.send(b"".join(commands))
-            self._poller.watch(self._connection.socket, writing=bool(self._connection.unsent))
+            else:
+                if call.asking:
+                    call.asking.grace = call.grace
+                for each in (call.asking, call) if call.asking else (call,):
+                    each.deadline = self._clock + self._timeout
+                    each.written = True
+                    sent.append(each)
+                    commands.append(encode(each.words))
+            unsent.popleft()
+        if commands or connection.unsent:
+            connection.send(b"".join(commands))
 
     def _takes_calls(self) -> bool:
         """A store that has fallen silent gets nothing more, since what it gets is in doubt."""
-        return bool(self._connection) and not (self._overdue or self._demoted)
+        return bool(self._connection) and not (self._overdue or self._demoted or self._retired)
 
     def _read(self, *, to_end: bool = False) -> None:
         """With `to_end`, spend one more system call to notice a close behind the last reply."""
-        redirected = []
-        try:
-            # All that has arrived is read before any call expires, however long that takes.
-            while self._connection and (replies := self._connection.receive()):
-                self._answered_at = self._clock
-                if self._overdue:
-                    self._silent_since = uptime()
-                if not self._router.logins.worked:
-                    self._router.logins.first_reply(self.address, replies[0])
-                for reply in replies:
-                    if not (self._overdue or self._sent):
-                        raise ConnectionError(f"it sent {reply!s:.100} unasked")
-                    call = (self._overdue or self._sent).popleft()
-                    if self._answer(call, reply):
-                        redirected.append((call, reply))
-                if not (self._overdue or self._sent or to_end):
-                    break
-            if self._connection:
-                self._connection.check_open()
-        finally:
-            if redirected:
-                self._router.redirect(self, redirected)
+        if not (connection := self._connection):
+            return
+        # All that has arrived is read before any call expires, however long that takes.
+        while replies := connection.receive():
+            self._answered_at = self._clock
+            if self._overdue:
+                self._silent_since = uptime()
+            if not self._router.logins.worked:
+                self._router.logins.first_reply(self.address, replies[0])
+            for reply in replies:
+                if not (queue := self._overdue or self._sent):
+                    raise ConnectionError(f"it sent {reply!s:.100} unasked")
+                self._answer(queue[0], reply)
+                queue.popleft()
+            if not (self._overdue or self._sent or to_end):
+                break
+        if connection.closing:
+            connection.check_open()
 
-    def _answer(self, call: Call, reply: Any) -> bool:
-        """Give a call its reply, or report that the reply sends it elsewhere."""
+    def _answer(self, call: Call, reply: Any) -> None:
+        """Give a call its reply, unless the reply sends it elsewhere."""
         self._to_wake.append(call)
         code = reply.code if isinstance(reply, ReplyError) else None
         if code in _DEMOTIONS:
             self._demoted = True
-            call.finish(self._failure(reply))
-            return False
+            return call.finish(self._failure(reply))
         # An error too is a prompt answer, which may concern this call alone.
-        if not call.done and self._breaker.answered():
+        if self._breaker.failures and not call.done and self._breaker.answered():
             log.info("%s", store_error(self.address, "it answers again"))
         if code is None:
             call.finish(reply)
         elif call.asking and isinstance(call.asking.result, StoreError):
             call.finish(call.asking.result)
         elif code in _REDIRECTIONS:
-            return True
+            self._redirected.append((call, reply))
         elif str(reply).startswith(_NO_ROOM):
             call.finish(store_error(self.address, reply, NoRoom))
         elif code in _REJECTIONS and not reply.too_many_clients:
             call.finish(store_error(self.address, reply, Rejected))
         else:
             call.finish(store_error(self.address, reply))
-        return False
 
     def _expire(self) -> None:
         any_due = self._sent and self._sent[0].deadline <= self._clock
@@ -294,6 +422,18 @@ class Node:
                 expired.append(call)
         return expired
 
+    def _tend_connection(self) -> bool:
+        """Find a way for the calls that cannot be written. Report whether it is a new connection."""
+        while self._retired and self._unsent:
+            self._to_wake.append(self._unsent[0])
+            self._router.resubmit(self._unsent.popleft())
+        if self._demoted and not (self._sent or self._overdue):
+            self._disconnect("")
+        if self._connection:
+            return False
+        self._connect()
+        return bool(self._connection)
+
     def _connect(self) -> None:
         """Start an attempt if calls are waiting, and take its result if it has one."""
         if self._unsent and not self._dialer.busy:
@@ -310,7 +450,7 @@ class Node:
             return
         self._connection = result
         self._answered_at = self._clock
-        self._poller.watch(result.socket)
+        self._thread_watch.descriptor = result.socket.fileno()
 
     def _requeue(self, cause: Exception) -> None:
         """Move the calls of a connection that the peer has closed to the next one, or end them."""
@@ -321,7 +461,10 @@ class Node:
             self._read()
         if self._connection.closing:
             return self._take_back(cause)
-        unwritten_bytes = len(self._connection.unsent)
+        self._repeat(cause, len(self._connection.unsent))
+
+    def _repeat(self, cause: object, unwritten_bytes: int) -> None:
+        """Queue the sent calls that may be sent again although the store may have run them."""
         askings = {call.asking for call in self._sent}
         failed = False
         while self._sent:

@@ -9,6 +9,36 @@ from contextlib import ExitStack, suppress
 from ._process import park_if_forked
 
 
+class Bell:
+    """A socket that any thread can make readable."""
+
+    def __init__(self) -> None:
+        self.socket, self._button = socket.socketpair()
+        self.socket.setblocking(False)
+        self._button.setblocking(False)
+        self._lock = threading.RLock()  # so that nobody uses a descriptor that was reused
+
+    def release(self) -> None:
+        """Ring it. A lock, on which a caller may wait instead, has the same method."""
+        with self._lock:
+            if self._button.fileno() >= 0:
+                with suppress(BlockingIOError):
+                    self._button.send(b"!")
+
+    def clear(self) -> bool:
+        """Report whether it was rung."""
+        with self._lock:
+            try:
+                return self.socket.fileno() >= 0 and bool(self.socket.recv(4096))
+            except BlockingIOError:
+                return False
+
+    def close(self) -> None:
+        with self._lock:
+            self._button.close()
+            self.socket.close()
+
+
 class Poller:
     """Any thread may call `wake`. The rest is for the one that sleeps."""
 
@@ -16,18 +46,15 @@ class Poller:
         self._pid = pid
         with ExitStack() as stack:
             self._selector = stack.enter_context(selectors.DefaultSelector())
-            self._alarm, self._button = map(stack.enter_context, socket.socketpair())
-            self._alarm.setblocking(False)
-            self._button.setblocking(False)
-            self._resources = stack.pop_all()
-        self._lock = threading.RLock()  # so that nobody writes to a descriptor that was reused
+            self._bell = Bell()
+            stack.pop_all()
         self._asleep = False
         self._socket: socket.socket | None = None
         self._events = 0
 
     def start(self) -> None:
         """Call it first. Under gevent, a selector serves the thread that registers with it."""
-        self._selector.register(self._alarm, selectors.EVENT_READ)
+        self._selector.register(self._bell.socket, selectors.EVENT_READ)
 
     def watch(self, watched: socket.socket | None, *, writing: bool = False) -> None:
         """Set the socket to wait for. Call it with None before closing that."""
@@ -49,17 +76,19 @@ class Poller:
         park_if_forked(self._pid)  # a child must not take the byte that wakes its parent
         self._asleep = False
         sockets = [key.fileobj for key, _ in ready]
-        if self._alarm in sockets:
-            with suppress(BlockingIOError):
-                self._alarm.recv(4096)
+        if self._bell.socket in sockets:
+            self._bell.clear()
         return self._socket in sockets
 
     def wake(self) -> None:
         if self._asleep:
-            self._asleep = False
-            with self._lock, suppress(OSError):
-                self._button.send(b"!")
+            try:
+                self._asleep = False
+                self._bell.release()
+            except BaseException:  # from a signal's handler; no later call would ring again
+                self._bell.release()
+                raise
 
     def close(self) -> None:
-        with self._lock:
-            self._resources.close()
+        self._selector.close()
+        self._bell.close()

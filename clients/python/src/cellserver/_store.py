@@ -57,18 +57,24 @@ class Store:
                 return call.finish(store_error(None, _CLOSED))
             if not address:
                 address = self._slots[key_slot(call.key)] if self._slots else self._master
-            is_new = address not in self._nodes
-            if is_new:
+            node = self._nodes.get(address)
+            if node and node.loan.is_held_by_this_thread():
+                # A signal's handler or the garbage collector makes this call in the middle of a
+                # step on that node's connection, which cannot go on until this call has ended.
+                self._nodes.pop(address).close()
+                node = None
+            is_new = not node
+            if not node:
                 try:
-                    self._nodes[address] = Node(address, self._timeout, self, self._connector.pid)
+                    node = Node(address, self._timeout, self, self._connector.pid)
                 except OSError as cause:  # no descriptor is to be had
                     return call.finish(store_error(address, cause))
-                self._running.add(self._nodes[address])
-            node = self._nodes[address]
+                self._nodes[address] = node
+                self._running.add(node)
             node.submit(call)
         if is_new:
             self._start(node)
-        elif call.keep or call.redirects:  # any other is flushed by the caller that waits for it
+        elif (call.keep and not call.attended) or call.redirects:  # no caller may be about to wait
             node.flush()
 
     def _start(self, node: Node) -> None:
