@@ -79,7 +79,9 @@ class Outbox:
 
     def send(self, debts: Iterable[Debt]) -> Steps[list[tuple[Debt, Any]]]:
         """Return what was sent in the end, with its outcome. All leave before the first step."""
-        waiting = deque(self._start(debts))
+        debts = list(debts)
+        # Several are left to the nodes' threads, so that no master's waits for another's reply.
+        waiting = deque(self._start(debts, attended=len(debts) == 1))
         outcomes = []
         try:
             while waiting:
@@ -93,16 +95,19 @@ class Outbox:
                 else:
                     outcomes.append((debt, call.outcome))
         finally:
+            for _, call in waiting:
+                call.flush()
             self._watch([call for _, call in waiting])
         return outcomes
 
-    def _start(self, debts: Iterable[Debt]) -> list[tuple[Debt, Call]]:
+    def _start(self, debts: Iterable[Debt], *, attended: bool = False) -> list[tuple[Debt, Call]]:
         started = []
         for debt in debts:
             if time.time() >= debt.send_by:
                 started += self._start(self._expire(debt))
                 continue
             call = self._prepare(debt)
+            call.attended = attended
             self._submit(debt, call)
             started.append((debt, call))
         return started
@@ -373,6 +378,8 @@ class Outbox:
         It waits for no reply and no other thread, so the store's timeout does not lengthen it.
         """
         try:
+            for call in list(self._sent):  # closing may block the event loop that would read it
+                call.flush()
             flushing = self.flush()
             while (expects_more() or self.busy) and uptime() < since + _CLOSE_TIMEOUT:
                 if next(flushing, None) is None:
