@@ -2,12 +2,16 @@
 
 import ipaddress
 import os
+import select
 import selectors
 import socket
 import ssl
+import traceback
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from functools import partial
+from types import BuiltinFunctionType
 from typing import Any
 
 from ._errors import Address, StoreError, store_error
@@ -25,13 +29,14 @@ _FIRST_TIMEOUT = 0.25  # seconds that one of several servers may take before the
 _HANDSHAKES = 3  # that a server may close before that is an outage
 _READ_BYTES = 1 << 16
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+_SOCKET_METHODS = ("send", "recv", "read")  # under TLS or gevent, they are written in Python
 _NO_PASSWORD = "without any password configured"  # in the reply to AUTH
 _CLIENT_NAME = "cellserver-limiter"  # a connection with this name gets the closing notice
 _CLOSED = "the server closed the connection"
 
 
 class Connection:
-    """A socket for one of the package's threads at a time, in the process with the given ID.
+    """A socket for one thread at a time, in the process with the given ID.
 
     The socket never blocks. So every read and write follows a look at the process ID, and a forked
     child neither repeats its parent's commands nor takes their replies.
@@ -46,6 +51,7 @@ class Connection:
         self._unread = b""
         self._timeout = timeout  # for the handshake and for each `ask`
         self._pid = pid
+        self.may_have_input = _input_test(opened)
 
     def start_tls(self, context: ssl.SSLContext, name: str) -> None:
         self.socket = secure = context.wrap_socket(
@@ -233,6 +239,32 @@ class Connector:
             with _closed_on_error(connection):
                 connection.start_tls(self._target.tls, name)
         return connection
+
+
+def is_fault(error: BaseException) -> bool:
+    """Report whether an error in a caller's read or write is the connection's.
+
+    A signal's handler can raise an error of the same type there. It has a frame in the traceback,
+    and an error that another thread has injected has no arguments.
+    """
+    foreign = False
+    for frame, _ in traceback.walk_tb(error.__traceback__):
+        module = frame.f_globals.get("__name__", "")
+        if module == __name__:
+            foreign = False
+        elif not module.startswith(f"{__package__}."):
+            foreign |= frame.f_code.co_name not in _SOCKET_METHODS
+    is_likely = isinstance(error, OSError | ValueError | RecursionError)
+    return is_likely and bool(error.args) and not foreign
+
+
+def _input_test(opened: socket.socket) -> Callable[[], object]:
+    """Return a test for input that takes a quarter of the time of a read that finds nothing."""
+    if not isinstance(getattr(select, "poll", None), BuiltinFunctionType):
+        return lambda: True  # Windows has no poll(), and gevent's would run other greenlets
+    poll = select.poll()
+    poll.register(opened, select.POLLIN)
+    return partial(poll.poll, 0)
 
 
 def announced(host: str, port: Any, asked: Address) -> Address | None:

@@ -8,9 +8,11 @@ connection is taken by one atomic write of a claim, and a step that raises only 
 abandoned. The node's thread takes the connection from such a claim, and cleans up.
 """
 
+import os
 import threading
 from collections.abc import Callable
 
+from ._connect import is_fault
 from ._poller import Poller
 
 # The seconds after which the thread takes the connection back unasked. It then finds a close or
@@ -25,8 +27,10 @@ _HOLDER = "holder"
 class Loan:
     """`lend` and `take_back` are for the node's thread, which holds the connection at first."""
 
-    def __init__(self, poller: Poller) -> None:
+    def __init__(self, poller: Poller, pid: int) -> None:
+        self.fault: Exception | None = None  # of the connection, which a step has met
         self._poller = poller
+        self._pid = pid
         self._own: _Claim = [0]
         self._claims = {_HOLDER: self._own}  # empty while any caller may take a step
         self._recalled = False
@@ -34,17 +38,26 @@ class Loan:
     def step[Argument](self, work: Callable[[Argument], bool], argument: Argument) -> bool:
         """Do the work if the connection is to be had, and report whether the work has succeeded.
 
-        After a failure or an exception, the caller must `recall` the connection.
+        Unless it has, the caller must `recall` the connection for the calls that are left.
         """
+        if os.getpid() != self._pid:  # a greenlet or an event loop can go on in a forked child
+            return False
         claim: _Claim = [threading.get_ident()]
         try:
             if self._claims.setdefault(_HOLDER, claim) is not claim:
                 return False
-            if not (succeeded := not self._recalled and work(argument)):
+            try:
+                succeeded = not self._recalled and work(argument)
+            except Exception as cause:
+                if not is_fault(cause):
+                    raise
+                self.fault, succeeded = cause, False
+            if not succeeded:
                 self._recalled = True  # no other caller may use what the work has left behind
             del self._claims[_HOLDER]
         except BaseException:
             claim[0] = None
+            self.recall()
             raise
         if self._recalled:
             self._poller.wake()

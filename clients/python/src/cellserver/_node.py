@@ -92,7 +92,6 @@ class Node:
         self._silent_since = 0.0
 
         self._connection: Connection | None = None
-        self._fault: Exception | None = None  # that a caller has met on the connection
         self._demoted = False  # the connection is replaced once it has answered all
         self._connect_by = 0.0  # until then, calls wait for the connection beyond their timeout
         self._retired = False
@@ -105,19 +104,20 @@ class Node:
         except OSError:
             self._bell.close()
             raise
-        self.loan = Loan(self._poller)
+        self.loan = Loan(self._poller, pid)
         self.flush = self.loan.recall
         self._thread_watch = ThreadWatch(self._bell, self._tick, pid)
         self._loop_watches = WeakValueDictionary[int, LoopWatch]()  # by the id() of their loops
         self._dialer = Dialer(lambda: router.connect(self), self.flush)
         self._thread: threading.Thread | None = None
+        self._running = threading.Lock()
 
     @property
     def in_outage(self) -> bool:
         return self._breaker.is_open
 
     def start(self) -> None:
-        """Start its thread. After a RuntimeError, call `end`."""
+        """Start its thread. After a RuntimeError, call `end`. After any other error, repeat it."""
         self._thread = start_thread(self._run)
 
     def join(self, seconds: float) -> None:
@@ -174,10 +174,13 @@ class Node:
         if self._sent or len(self._arrived) != 1 or (watch.call and not watch.call.left):
             return False
         watch.call = call
-        return self._step(writing=True) and not self._to_wake
+        return self._write() and not self._to_wake
 
     def _read_alone(self, call: Call) -> bool:
-        if len(self._sent) != 1 or not self._step(writing=False) or self._to_wake != [call]:
+        if len(self._sent) != 1:
+            return False
+        self._read()
+        if not call.done or self._demoted or self._to_wake != [call]:
             return False
         self._to_wake.clear()
         return True
@@ -191,34 +194,25 @@ class Node:
                 return False
         if self._sent:
             self._advance_clock(self._written_at)
-        return self._step(writing=True) and (not self._to_wake or self._wake_in_loop(watch.loop))
+        return self._write() and (not self._to_wake or self._wake_in_loop(watch.loop))
 
     def _read_in_loop(self, loop: AbstractEventLoop) -> bool:
-        return self._step(writing=False) and self._wake_in_loop(loop)
+        self._read()
+        return self._wake_in_loop(loop)
 
     def _wake_in_loop(self, loop: AbstractEventLoop) -> bool:
         self._to_wake = wake_in_loop(self._to_wake, loop)
-        return not self._to_wake
-
-    def _step(self, *, writing: bool) -> bool:
-        """Write or read in a caller. Report whether that leaves nothing for the node's thread."""
-        assert self._connection
-        try:
-            self._write() if writing else self._read()
-        except (OSError, ValueError, RecursionError) as cause:
-            if isinstance(cause, TimeoutError) and cause.errno is None:
-                raise  # the socket never waits, so this is from a signal's handler
-            self._fault = cause
-            return False
-        return not (self._unsent or self._connection.unsent or self._redirected or self._demoted)
+        return not (self._to_wake or self._demoted)
 
     def _run(self) -> None:
+        if not self._running.acquire(blocking=False):  # an interrupted start was repeated
+            return
         self._poller.start()
         was_lent = False
         while not self._closed or self._has_calls():
             try:
-                if fault := self._fault:
-                    self._fault = None
+                if fault := self.loan.fault:
+                    self.loan.fault = None
                     raise fault
                 now = uptime()  # before the read, so that a pause is not taken for silence
                 if was_lent or self._sleep():
@@ -256,19 +250,24 @@ class Node:
 
     def _end_loan(self) -> None:
         interrupted = self.loan.take_back()
-        self._loop_watches.clear()  # an exception may have left one of them out of order
+        for watch in self._loop_watches.values():
+            watch.forget_callbacks()
         if self._sent:
             self._advance_clock(self._written_at)
+        if interrupted or self.loan.fault:
+            self._finish_moves()
         if interrupted:
-            self._recover()
+            # The position in the stream is in doubt, so the connection ends as in a crash. The step
+            # may have lost replies, so not even the closing notice tells which calls have run.
+            self.loan.fault = None
+            self._repeat(_INTERRUPTED, unwritten_bytes=0)
+            self._disconnect(_INTERRUPTED)
 
-    def _recover(self) -> None:
-        """Treat the connection as crashed, since the position in its stream is in doubt.
+    def _finish_moves(self) -> None:
+        """Leave each call in one place, after a step that has raised.
 
-        The step may have lost replies, so not even the closing notice tells which calls have run.
-        It has lost no call, since each joins its next queue before it leaves the last.
+        No call is lost, since each reaches its next queue or its result before it leaves a queue.
         """
-        self._fault = None
         for earlier, later in (self._arrived, self._unsent), (self._unsent, self._sent):
             if earlier and later and earlier[0] is later[-1]:
                 earlier.popleft()
@@ -279,8 +278,6 @@ class Node:
                 self._to_wake.append(call)
                 if call.ended:
                     call.tell(call.result)
-        self._repeat(_INTERRUPTED, unwritten_bytes=0)
-        self._disconnect(_INTERRUPTED)
 
     def _redirect(self) -> None:
         if self._redirected:
@@ -314,8 +311,8 @@ class Node:
         must_dial = self._unsent and not (self._connection or self._dialer.busy)
         return bool(self._arrived or self._dialer.result or must_dial)
 
-    def _write(self) -> None:
-        """Queue the calls that have arrived, and write as many as the connection takes."""
+    def _write(self) -> bool:
+        """Write the queued calls, and report whether the connection has taken them all."""
         arrived, unsent, sent = self._arrived, self._unsent, self._sent
         # A call that is not repeatable would be lost on a connection that is closed already, and a
         # check would be in doubt. Nobody watches an idle connection for that.
@@ -327,8 +324,8 @@ class Node:
             unsent.append(call)
             arrived.popleft()
         if not (connection := self._connection):
-            return
-        if must_look:
+            return False
+        if must_look and connection.may_have_input():
             self._read(to_end=True)
         commands = []
         self._written_at = now = uptime()
@@ -348,6 +345,7 @@ class Node:
             unsent.popleft()
         if commands or connection.unsent:
             connection.send(b"".join(commands))
+        return not (unsent or connection.unsent)
 
     def _takes_calls(self) -> bool:
         """A store that has fallen silent gets nothing more, since what it gets is in doubt."""
@@ -423,7 +421,7 @@ class Node:
         return expired
 
     def _tend_connection(self) -> bool:
-        """Find a way for the calls that cannot be written. Report whether it is a new connection."""
+        """Pass on the calls of a former master, or connect. Report whether it has connected."""
         while self._retired and self._unsent:
             self._to_wake.append(self._unsent[0])
             self._router.resubmit(self._unsent.popleft())

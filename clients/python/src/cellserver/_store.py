@@ -52,29 +52,35 @@ class Store:
         return bool(self._slots)
 
     def submit(self, call: Call, address: Address | None = None) -> None:
-        with self._lock:
-            if self._closed:
-                return call.finish(store_error(None, _CLOSED))
-            if not address:
-                address = self._slots[key_slot(call.key)] if self._slots else self._master
-            node = self._nodes.get(address)
-            if node and node.loan.is_held_by_this_thread():
-                # A signal's handler or the garbage collector makes this call in the middle of a
-                # step on that node's connection, which cannot go on until this call has ended.
-                self._nodes.pop(address).close()
-                node = None
-            is_new = not node
-            if not node:
-                try:
-                    node = Node(address, self._timeout, self, self._connector.pid)
-                except OSError as cause:  # no descriptor is to be had
-                    return call.finish(store_error(address, cause))
-                self._nodes[address] = node
-                self._running.add(node)
-            node.submit(call)
-        if is_new:
-            self._start(node)
-        elif (call.keep and not call.attended) or call.redirects:  # no caller may be about to wait
+        new = None
+        try:
+            with self._lock:
+                if self._closed:
+                    return call.finish(store_error(None, _CLOSED))
+                if not address:
+                    address = self._slots[key_slot(call.key)] if self._slots else self._master
+                node = self._nodes.get(address)
+                if node and node.loan.is_held_by_this_thread():
+                    # A signal's handler or the garbage collector makes this call within a step on
+                    # that node's connection, which cannot go on until this call has ended.
+                    self._nodes.pop(address, None)
+                    node.close()
+                    node = None
+                if not node:
+                    try:
+                        node = new = Node(address, self._timeout, self, self._connector.pid)
+                    except OSError as cause:  # no descriptor is to be had
+                        return call.finish(store_error(address, cause))
+                    self._running.add(node)
+                    self._nodes[address] = node
+                node.submit(call)
+            if new:
+                self._start(new)
+        except BaseException:  # from a signal's handler; a node without a thread would stay so
+            if new:
+                self._start(new)
+            raise
+        if (call.keep and not call.attended) or call.redirects:  # no caller is about to wait for it
             node.flush()
 
     def _start(self, node: Node) -> None:

@@ -38,12 +38,11 @@ class ThreadWatch:
         call.waiter = self._bell
         while not call.done:
             ready = poll.poll(self._tick_ms)
-            if os.getpid() != self._pid:  # under gevent, a caller goes on in a forked child
-                break
             if ready == [(self.descriptor, select.POLLIN)]:
                 call.waiter = None
                 return True
-            if not self._bell.clear():  # a ring may be left over from an earlier call
+            # A ring may be left over from an earlier call. A forked child must not take it.
+            if os.getpid() != self._pid or not self._bell.clear():
                 break
         return False
 
@@ -72,14 +71,14 @@ class LoopWatch:
         self._tick = tick
         self._calls: deque[Call] = deque()  # the oldest first; done ones go when they are first
         self._write_is_due = False
-        self._timer_is_set = False
+        self._timed: Call | None = None  # that the timer will look at
 
     def add(self, call: Call) -> None:
         """Write a lone call at once. The others of one turn of the loop share a write."""
         alone = not self._first()
         self._calls.append(call)
         if alone and self._loan.step(self._write, self):
-            if not self._timer_is_set:
+            if not self._timed:
                 self._set_timer()
         elif not self._write_is_due:
             self._write_is_due = True
@@ -91,9 +90,22 @@ class LoopWatch:
         self._descriptor = os.dup(watched.fileno())
         self._close = weakref.finalize(self, os.close, self._descriptor)
         self._close.atexit = False
-        # The loop would keep the context of this request for all later callbacks.
-        Context().run(self.loop.add_reader, self._descriptor, self._read_replies)
         self.socket = watched
+        try:
+            # The loop would keep the context of this request for all later callbacks.
+            Context().run(self.loop.add_reader, self._descriptor, self._read_replies)
+        except NotImplementedError, OSError:
+            self.socket = None
+            self._close()
+            raise
+
+    def forget_callbacks(self) -> None:
+        """Expect none that is pending, since a signal's handler may have ended it at its start.
+
+        This is for the node's thread, which has all calls while it holds the connection.
+        """
+        self._write_is_due = False
+        self._timed = None
 
     def _unwatch(self) -> None:
         if self.socket:
@@ -123,12 +135,14 @@ class LoopWatch:
 
     def _set_timer(self) -> None:
         """One timer serves all calls, since a timer for each would cost more than its write."""
-        if not self._timer_is_set and (first := self._first()):
-            self._timer_is_set = True
+        if not self._timed and (first := self._first()):
+            self._timed = first
             self.loop.call_later(self._tick, self._check, first, context=Context())
 
     def _check(self, call: Call) -> None:
-        self._timer_is_set = False
+        if call is not self._timed:
+            return
+        self._timed = None
         if call.done:
             self._set_timer()
         else:
