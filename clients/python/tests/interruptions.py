@@ -117,7 +117,7 @@ class Ledger:
         assert call.outcome == call.own_reply, f"{call.words} got {call.outcome!r}"
 
     def wait_for_loan(self):
-        until(lambda: not self.node.loan._claims and not self.node.loan._recalled)
+        until(lambda: not self.node.loan.claims and not self.node.loan._recalled)
 
     def audit(self, where):
         """The next call gets its reply. So has each earlier one, or an error that is true."""

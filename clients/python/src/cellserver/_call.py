@@ -151,8 +151,10 @@ def wake(calls: Iterable[Call]) -> None:
         if isinstance(waiter, asyncio.Future):
             futures.setdefault(waiter.get_loop(), []).append(waiter)
         else:
-            with suppress(RuntimeError):  # a call can be woken twice
+            try:
                 waiter.release()
+            except RuntimeError:  # a call can be woken twice
+                continue
     for loop, waiting in futures.items():
         with suppress(RuntimeError):  # the loop was closed
             loop.call_soon_threadsafe(_complete, waiting)

@@ -32,7 +32,7 @@ class Loan:
         self._poller = poller
         self._pid = pid
         self._own: _Claim = [0]
-        self._claims = {_HOLDER: self._own}  # empty while any caller may take a step
+        self.claims = {_HOLDER: self._own}  # empty while any caller may take a step
         self._recalled = False
 
     def step[Argument](self, work: Callable[[Argument], bool], argument: Argument) -> bool:
@@ -40,11 +40,12 @@ class Loan:
 
         Unless it has, the caller must `recall` the connection for the calls that are left.
         """
-        if os.getpid() != self._pid:  # a greenlet or an event loop can go on in a forked child
+        # A greenlet or an event loop can go on in a forked child.
+        if self.claims or os.getpid() != self._pid:
             return False
         claim: _Claim = [threading.get_ident()]
         try:
-            if self._claims.setdefault(_HOLDER, claim) is not claim:
+            if self.claims.setdefault(_HOLDER, claim) is not claim:
                 return False
             try:
                 succeeded = not self._recalled and work(argument)
@@ -54,7 +55,7 @@ class Loan:
                 self.fault, succeeded = cause, False
             if not succeeded:
                 self._recalled = True  # no other caller may use what the work has left behind
-            del self._claims[_HOLDER]
+            del self.claims[_HOLDER]
         except BaseException:
             claim[0] = None
             self.recall()
@@ -65,7 +66,7 @@ class Loan:
 
     def is_held_by_this_thread(self) -> bool:
         """Report whether a signal's handler or the garbage collector runs within a step."""
-        claim = self._claims.get(_HOLDER)
+        claim = self.claims.get(_HOLDER)
         return claim is not None and claim[0] == threading.get_ident()
 
     def recall(self) -> None:
@@ -78,7 +79,7 @@ class Loan:
         self._recalled = False  # before the look, or a recall in between would be lost
         if not is_idle():
             return False
-        del self._claims[_HOLDER]
+        del self.claims[_HOLDER]
         return True
 
     def take_back(self) -> bool:
@@ -86,13 +87,13 @@ class Loan:
         self._poller.watch(None)  # the callers' replies must not wake this thread
         self._poller.sleep(_TERM, lambda: self._recalled)
         self._recalled = True
-        while (claim := self._claims.setdefault(_HOLDER, self._own)) is not self._own:
-            if claim[0] is None and self._claims.get(_HOLDER) is claim:
-                self._claims[_HOLDER] = self._own
+        while (claim := self.claims.setdefault(_HOLDER, self._own)) is not self._own:
+            if claim[0] is None and self.claims.get(_HOLDER) is claim:
+                self.claims[_HOLDER] = self._own
                 return True
             self._poller.sleep(_TERM, self._step_is_over)
         return False
 
     def _step_is_over(self) -> bool:
-        claim = self._claims.get(_HOLDER)
+        claim = self.claims.get(_HOLDER)
         return claim is None or claim[0] is None

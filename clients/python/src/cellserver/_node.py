@@ -174,7 +174,7 @@ class Node:
         if self._sent or len(self._arrived) != 1 or (watch.call and not watch.call.left):
             return False
         watch.call = call
-        return self._write() and not self._to_wake
+        return self._write(True) and not self._to_wake
 
     def _read_alone(self, call: Call) -> bool:
         if len(self._sent) != 1:
@@ -194,7 +194,9 @@ class Node:
                 return False
         if self._sent:
             self._advance_clock(self._written_at)
-        return self._write() and (not self._to_wake or self._wake_in_loop(watch.loop))
+        if not self._write(not self._sent):
+            return False
+        return not self._to_wake or self._wake_in_loop(watch.loop)
 
     def _read_in_loop(self, loop: AbstractEventLoop) -> bool:
         self._read()
@@ -215,7 +217,7 @@ class Node:
                     self.loan.fault = None
                     raise fault
                 now = uptime()  # before the read, so that a pause is not taken for silence
-                if was_lent or self._sleep():
+                if self._may_have_input() if was_lent else self._sleep():
                     self._read()
                 if self._aborted:
                     break
@@ -239,6 +241,9 @@ class Node:
         self._redirect()
         self._disconnect("the connection was closed before the reply")
         self.end(_CLOSED)
+
+    def _may_have_input(self) -> bool:
+        return bool(self._connection and self._connection.may_have_input())
 
     def _has_calls(self) -> bool:
         return bool(self._arrived or self._unsent or self._sent or self._overdue)
@@ -311,12 +316,14 @@ class Node:
         must_dial = self._unsent and not (self._connection or self._dialer.busy)
         return bool(self._arrived or self._dialer.result or must_dial)
 
-    def _write(self) -> bool:
-        """Write the queued calls, and report whether the connection has taken them all."""
+    def _write(self, must_look: bool = False) -> bool:
+        """Write the queued calls, and report whether the connection has taken them all.
+
+        On a connection that is closed already, a charge would be lost and a check would be in
+        doubt. So a caller must look for a close first, since nobody watches a lent connection.
+        """
         arrived, unsent, sent = self._arrived, self._unsent, self._sent
-        # A call that is not repeatable would be lost on a connection that is closed already, and a
-        # check would be in doubt. Nobody watches an idle connection for that.
-        must_look = bool(unsent or (arrived and not sent))
+        must_look |= bool(unsent)  # a call that is not repeatable may be about to go out
         while arrived:
             call = arrived[0]
             call.deadline = self._clock + self._timeout

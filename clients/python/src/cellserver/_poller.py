@@ -4,7 +4,7 @@ import selectors
 import socket
 import threading
 from collections.abc import Callable
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 
 from ._process import park_if_forked
 
@@ -17,24 +17,28 @@ class Bell:
         self.socket.setblocking(False)
         self._button.setblocking(False)
         self._lock = threading.RLock()  # so that nobody uses a descriptor that was reused
+        self._closed = False
 
     def release(self) -> None:
         """Ring it. A lock, on which a caller may wait instead, has the same method."""
         with self._lock:
-            if self._button.fileno() >= 0:
-                with suppress(BlockingIOError):
+            try:
+                if not self._closed:
                     self._button.send(b"!")
+            except BlockingIOError:  # it is full of rings
+                pass
 
     def clear(self) -> bool:
         """Report whether it was rung."""
         with self._lock:
             try:
-                return self.socket.fileno() >= 0 and bool(self.socket.recv(4096))
+                return not self._closed and bool(self.socket.recv(4096))
             except BlockingIOError:
                 return False
 
     def close(self) -> None:
         with self._lock:
+            self._closed = True
             self._button.close()
             self.socket.close()
 

@@ -60,7 +60,7 @@ class Store:
                 if not address:
                     address = self._slots[key_slot(call.key)] if self._slots else self._master
                 node = self._nodes.get(address)
-                if node and node.loan.is_held_by_this_thread():
+                if node and node.loan.claims and node.loan.is_held_by_this_thread():
                     # A signal's handler or the garbage collector makes this call within a step on
                     # that node's connection, which cannot go on until this call has ended.
                     self._nodes.pop(address, None)
