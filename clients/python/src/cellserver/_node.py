@@ -68,7 +68,10 @@ class Router(Protocol):
 
 
 class Node:
-    """One master's connection. Its public methods are for other threads."""
+    """One master's connection. Its public methods are for other threads.
+
+    Any thread may append to `_arrived`. The other queues belong to the connection's holder.
+    """
 
     def __init__(self, address: Address | None, timeout: float, router: Router, pid: int) -> None:
         self.address = address  # None until the store is discovered
@@ -174,7 +177,8 @@ class Node:
         if self._sent or len(self._arrived) != 1 or (watch.call and not watch.call.left):
             return False
         watch.call = call
-        return self._write(True) and not self._to_wake
+        self._look()
+        return self._write() and not self._to_wake
 
     def _read_alone(self, call: Call) -> bool:
         if len(self._sent) != 1:
@@ -194,7 +198,9 @@ class Node:
                 return False
         if self._sent:
             self._advance_clock(self._written_at)
-        if not self._write(not self._sent):
+        else:
+            self._look()
+        if not self._write():
             return False
         return not self._to_wake or self._wake_in_loop(watch.loop)
 
@@ -217,7 +223,9 @@ class Node:
                     self.loan.fault = None
                     raise fault
                 now = uptime()  # before the read, so that a pause is not taken for silence
-                if self._may_have_input() if was_lent else self._sleep():
+                if was_lent:
+                    self._look()
+                elif self._sleep():
                     self._read()
                 if self._aborted:
                     break
@@ -241,9 +249,6 @@ class Node:
         self._redirect()
         self._disconnect("the connection was closed before the reply")
         self.end(_CLOSED)
-
-    def _may_have_input(self) -> bool:
-        return bool(self._connection and self._connection.may_have_input())
 
     def _has_calls(self) -> bool:
         return bool(self._arrived or self._unsent or self._sent or self._overdue)
@@ -316,14 +321,18 @@ class Node:
         must_dial = self._unsent and not (self._connection or self._dialer.busy)
         return bool(self._arrived or self._dialer.result or must_dial)
 
-    def _write(self, must_look: bool = False) -> bool:
-        """Write the queued calls, and report whether the connection has taken them all.
+    def _look(self) -> None:
+        """Notice a close before a write, after which a charge would be lost and a check in doubt.
 
-        On a connection that is closed already, a charge would be lost and a check would be in
-        doubt. So a caller must look for a close first, since nobody watches a lent connection.
+        A caller does so before it writes to an idle connection, since nobody has watched that.
         """
+        if self._connection and self._connection.may_have_input():
+            self._read(to_end=True)
+
+    def _write(self) -> bool:
+        """Write the queued calls, and report whether the connection has taken them all."""
         arrived, unsent, sent = self._arrived, self._unsent, self._sent
-        must_look |= bool(unsent)  # a call that is not repeatable may be about to go out
+        must_look = bool(unsent)  # a call that is not repeatable may be about to go out
         while arrived:
             call = arrived[0]
             call.deadline = self._clock + self._timeout
@@ -332,8 +341,8 @@ class Node:
             arrived.popleft()
         if not (connection := self._connection):
             return False
-        if must_look and connection.may_have_input():
-            self._read(to_end=True)
+        if must_look:
+            self._look()
         commands = []
         self._written_at = now = uptime()
         takes_calls = self._takes_calls()
