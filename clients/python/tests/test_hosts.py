@@ -96,6 +96,35 @@ print(call.outcome[2])
     assert server.call("CL.THROTTLE", "queued", 999, 1, 86400, 0)[2] == 900
 
 
+@pytest.mark.usefixtures("limiter")
+def test_children_under_gevent_take_no_reply_that_a_caller_reads_itself(server):
+    with Proxy(server.port) as proxy:
+        code = f"""
+from cellserver import _loan
+_loan._TERM = {LONG}
+limiter = Limiter("{proxy.url}", timeout={LONG})
+limiter.check("b", limit)
+[node] = limiter._engine().store._nodes.values()
+node._thread_watch._tick_ms = 1000 * {LONG}
+pause("connected")
+check = gevent.spawn(limiter.check, "a", limit)
+gevent.sleep(0)
+fork()
+print("forked", flush=True)
+os.read(0, 1)  # meanwhile only the children could read the reply
+print(check.get().error)
+"""
+        with under_gevent(code) as program:
+            assert program.stdout.readline() == "connected\n"
+            proxy.open.clear()
+            print(end="!", file=program.stdin, flush=True)
+            assert program.stdout.readline() == "forked\n"
+            proxy.open.set()
+            time.sleep(0.1)
+            assert program.communicate("!", timeout=LONG) == ("None\n", "")
+    assert used(server) == 1
+
+
 @pytest.mark.parametrize("secure", [False, True])
 def test_children_under_gevent_leave_a_handshake_alone(processes, tmp_path, secure):
     (cert, key), port = certificate(tmp_path), free_port()

@@ -131,6 +131,7 @@ def test_the_closing_notice_does_not_count_behind_a_lost_reply(network):
     """The reply and the notice come in one read, and a handler raises before the reply is used."""
 
     def receive():
+        connection.receive = real_receive
         while not connection.closing:
             if real_receive():
                 network.set(CLOSES_WITH_NOTICE)

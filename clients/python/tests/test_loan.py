@@ -156,21 +156,18 @@ def test_several_loops_and_threads_get_their_own_replies(server):
 
 
 def test_loops_leave_no_descriptor(lent):
-    async def mixed():
+    async def count_new():
+        at_start = len(os.listdir("/dev/fd"))
         for _ in range(20):
             task = asyncio.create_task(lent.acall())
             await asyncio.sleep(0)
             lent.call()
             await task
             lent.wait_for_loan()
-        return len(os.listdir("/dev/fd")) - inside[0]
+        return len(os.listdir("/dev/fd")) - at_start
 
-    async def main():
-        inside[:] = [len(os.listdir("/dev/fd"))]
-        return await mixed()
-
-    inside, before = [], len(os.listdir("/dev/fd"))
-    assert max(asyncio.run(main()) for _ in range(5)) <= 1
+    before = len(os.listdir("/dev/fd"))
+    assert max(asyncio.run(count_new()) for _ in range(5)) <= 1
     assert len(os.listdir("/dev/fd")) <= before
 
 
