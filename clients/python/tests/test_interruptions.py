@@ -53,14 +53,15 @@ def test_a_handler_raises_under_tls(processes, tmp_path):
         ledger.sweep(lambda point: SCENARIOS["overlap"](ledger, point, True), STRIDE)
 
 
-def test_a_handler_raises_while_the_connection_is_taken(ledger, monkeypatch):
+@pytest.mark.parametrize("scenario", ["interrupt", "nest"])
+def test_a_call_that_is_handed_over(ledger, monkeypatch, scenario):
     def attempt(point):
-        waiting = ledger.steps(True)
-        next(waiting)  # it is queued, so the next call is left to the node's thread
-        return interrupt(ledger, point, True)
+        next(ledger.steps(True))  # it is queued, so the next call is left to the node's thread
+        return SCENARIOS[scenario](ledger, point, True)
 
+    monkeypatch.setattr(_loan, "_TERM", 0.02)
     ledger.sweep(attempt)
-    assert "Poller.wake" in ledger.places
+    assert "Bell.release" in ledger.places
 
 
 def test_a_handler_raises_in_the_first_call(server):

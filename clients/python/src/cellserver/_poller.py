@@ -16,12 +16,15 @@ class Bell:
         self.socket, self._button = socket.socketpair()
         self.socket.setblocking(False)
         self._button.setblocking(False)
-        self._lock = threading.RLock()  # so that nobody uses a descriptor that was reused
+        # So that nobody uses a descriptor that was reused. Each end has its own lock, since a
+        # signal's handler that has interrupted one side may wait for the other.
+        self._socket_lock = threading.RLock()
+        self._button_lock = threading.RLock()
         self._closed = False
 
     def release(self) -> None:
         """Ring it. A lock, on which a caller may wait instead, has the same method."""
-        with self._lock:
+        with self._button_lock:
             try:
                 if not self._closed:
                     self._button.send(b"!")
@@ -30,14 +33,14 @@ class Bell:
 
     def clear(self) -> bool:
         """Report whether it was rung."""
-        with self._lock:
+        with self._socket_lock:
             try:
                 return not self._closed and bool(self.socket.recv(4096))
             except BlockingIOError:
                 return False
 
     def close(self) -> None:
-        with self._lock:
+        with self._socket_lock, self._button_lock:
             self._closed = True
             self._button.close()
             self.socket.close()
