@@ -92,6 +92,7 @@ def test_under_gevent(server, scenario):
     assert (done.stdout, done.stderr) == ("True\n", "")
 
 
+@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
 def test_a_handler_raises_in_an_event_loop(ledger, loop, monkeypatch):
     def attempt(point):
         error = ledger.new_error()

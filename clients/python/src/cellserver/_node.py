@@ -160,8 +160,14 @@ class Node:
         self.flush()
 
     def drive(self, call: Call) -> None:
-        """Try to make a queued call in this thread. Unless it is done then, `flush` must follow."""
-        if self.loan.step(self._write_alone, call) and self._thread_watch.wait(call):
+        """Try to make a queued call in this thread. Unless it is done then, `flush` must follow.
+
+        A signal's handler may end a step at any point, and the connection with it. So a blocking
+        caller takes none while it sees another call.
+        """
+        if self._sent or len(self._arrived) != 1 or not self.loan.step(self._write_alone, call):
+            return
+        if self._thread_watch.wait(call) and len(self._sent) == 1:
             self.loan.step(self._read_alone, call)
 
     def drive_async(self, call: Call, loop: AbstractEventLoop) -> None:
@@ -172,17 +178,14 @@ class Node:
         watch.add(call)
 
     def _write_alone(self, call: Call) -> bool:
-        """A blocking caller serves no other call, since a signal may end its step at any point."""
+        self._look()  # first, since other threads run during a system call
         watch = self._thread_watch
         if self._sent or len(self._arrived) != 1 or (watch.call and not watch.call.left):
             return False
         watch.call = call
-        self._look()
         return self._write() and not self._to_wake
 
     def _read_alone(self, call: Call) -> bool:
-        if len(self._sent) != 1:
-            return False
         self._read()
         if not call.done or self._demoted or self._to_wake != [call]:
             return False
