@@ -64,6 +64,7 @@ def test_a_call_that_is_handed_over(ledger, monkeypatch, scenario):
     assert "Bell.release" in ledger.places
 
 
+@pytest.mark.filterwarnings("ignore::ResourceWarning")  # a node that was half made
 def test_a_handler_raises_in_the_first_call(server):
     point, reached = SEED % STRIDE, True
     while reached:
