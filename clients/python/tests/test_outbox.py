@@ -14,7 +14,7 @@ from servers import LONG, eventually, free_port
 from cellserver import Limit, Limiter, Policy, _outbox
 from cellserver._call import run
 from cellserver._charge import Charge
-from cellserver._policies import PolicyMemory
+from cellserver._local import Local
 from cellserver._triples import make_triples
 
 BUDGET = Limit("budget", "1000/36500d window")
@@ -108,7 +108,7 @@ def test_fresh_tokens_do_not_expire_with_old_ones(rule):
     [triple] = make_triples(b"rl:", "a", [Limit("a", rule)])
     parts, start = [], 1_800_000_000
     for second in range(0, 3 * 3600, 20):
-        Charge.of(triple, 1, PolicyMemory(1), start + second).add_to(parts, start + second)
+        Charge.of(triple, 1, Local(1, 1).policies, start + second).add_to(parts, start + second)
         parts = [part for part in parts if part.due(start + second)]  # as each flush does
         assert len(parts) <= (16 if "log" in rule else 32)  # it has two windows
     now = start + 3 * 3600 + 1800

@@ -176,6 +176,26 @@ def test_an_outage_goes_on_from_each_callers_own_figures():
     assert [decision.decisive.remaining for decision in outage] == [1, 6, 19]
 
 
+@pytest.mark.parametrize("limits", [["api"], [Limit("api", "20/1h window")]])
+@pytest.mark.parametrize("resets", [False, True])
+def test_the_latest_answer_counts_before_another_call_has_waited(limits, resets):
+    local, triples = Local(1, 9), make_triples(b"", "a", limits)
+    if limits == ["api"]:
+        policy_decision(local, rule=b"20/1h window", remaining=5)
+    else:
+        read("CL.PTHROTTLE", triples, [0, 20, 5, -1, 3_600_000], False, local, 0)
+    if resets:
+        local.reset(triples[0])
+    assert local.fail(triples, StoreError(), 0).decisive.remaining == (19 if resets else 4)
+
+
+def test_answers_do_not_pile_up_while_no_call_waits():
+    local = Local(1, 9)
+    for key in range(100):
+        policy_decision(local, key)
+    assert len(local.backlog._writes) < 20
+
+
 def test_a_reset_finds_counts_that_many_other_limits_have_displaced():
     local = Local(1, 10_000)
     policy_decision(local, rule=b"20/1h window", remaining=0)

@@ -40,6 +40,7 @@ class Call:
     repeatable = True  # it may be sent again although the store may have run it
     grace = 0.0  # seconds that the store may take beyond the timeout
     send_by = math.inf  # the uptime from which it must not be written
+    meanwhile: Callable[[], None] | None = None  # work for its caller, if that writes it itself
 
     done = False  # it has an outcome
     ended = False  # it has a result

@@ -94,6 +94,7 @@ class Engine:
         if deadline is not None and any(isinstance(t, PolicyTriple) for t in triples):
             command = with_word(command, "NOBAN")
         call = Call(command, triples[0].caller)
+        call.meanwhile = self.local.backlog.catch_up
         if deadline is not None:
             call.grace = self.grace(deadline)
         if self.store:

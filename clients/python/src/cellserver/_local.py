@@ -1,11 +1,11 @@
 """Decides in this process while the store does not, going on from the store's last answers."""
 
 import math
-import threading
 from collections.abc import Hashable, Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from ._backlog import Backlog
 from ._counters import ROUNDING, Answer, Counter, new_counter, still_counting
 from ._decision import Decision, Figures, Source, Status, stored_status
 from ._errors import StoreError, concurrent_error
@@ -38,21 +38,24 @@ class Local:
 
     def __init__(self, share: float, size: int) -> None:
         self._share = share
-        self._lock = threading.RLock()  # the garbage collector may settle at any point
+        self.backlog = Backlog()
+        self._lock = self.backlog.lock
         # Answers are apart from local counts, so that a store which answers now and then does not
         # undo what was counted here in between.
         self._answers: Table[_CounterID, tuple[Rule, Figures, int, float]] = Table(size)
         self._counts: Table[_CounterID, Counter] = Table(size)
         self._holders: dict[tuple[bytes, str], set[str]] = {}  # of places, by caller and policy
         self._ids: Table[Hashable, None] = Table(size)  # of the latest charges that had one
-        self.policies = PolicyMemory(size)
+        self.policies = PolicyMemory(size, self.backlog)
 
     def remember(
         self, which: _CounterID, rule: Rule, figures: Figures, need: int, now: float
     ) -> None:
-        """Keep the store's answer to a call that needed so many tokens of a limit that counts."""
-        with self._lock:
-            self._answers.put(which, (rule, figures, need, now))
+        """Keep the store's answer to a call that needed so many tokens of a limit that counts.
+
+        This is a write for the backlog.
+        """
+        self._answers.put(which, (rule, figures, need, now))
 
     def reset(self, triple: Triple) -> None:
         """Forget a caller's counts, ban and places."""
@@ -63,6 +66,7 @@ class Local:
             least, counters = 1, self.policies.reset(key, triple.limit)
             self._holders.pop((key, triple.name), None)
         with self._lock:
+            self.backlog.catch_up()
             for name, suffix in counters:
                 self._answers.entries.pop((key, name, suffix, least), None)
                 self._counts.entries.pop((key, name, suffix, least), None)
@@ -153,6 +157,7 @@ class Local:
         enforced = [i for i, s in enumerate(results) if not (s.rule and s.rule.unlimited)]
         counters, places = {}, []
         with self._lock:
+            self.backlog.catch_up()
             for i, (key, least, status, charge, age) in enumerate(limits):
                 if status.fail != "local" or not (rule := status.rule) or not rule.count:
                     continue

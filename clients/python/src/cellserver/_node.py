@@ -167,6 +167,8 @@ class Node:
         """
         if self._sent or len(self._arrived) != 1 or not self.loan.step(self._write_alone, call):
             return
+        if call.meanwhile:
+            call.meanwhile()
         if self._thread_watch.wait(call) and len(self._sent) == 1:
             self.loan.step(self._read_alone, call)
 

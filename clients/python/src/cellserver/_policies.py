@@ -1,9 +1,9 @@
 """Remembers what the store has said about policies, for an outage to go on from."""
 
-import threading
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from ._backlog import Backlog
 from ._decision import Policy, Status
 from ._rule import Rule, is_concurrent, read_policy_rule
 from ._table import Table
@@ -30,19 +30,20 @@ _UNKNOWN = Terms((), (), False)
 
 
 class PolicyMemory:
-    def __init__(self, size: int) -> None:
-        self._lock = threading.RLock()
+    def __init__(self, size: int, backlog: Backlog) -> None:
+        self._backlog = backlog
+        self._lock = backlog.lock
         self._identities: Table[tuple[bytes, str], Terms] = Table(size)
         self._plans: Table[str, Terms] = Table(size)
         self._counters: Table[tuple[str, str], None] = Table(_MAX_COUNTERS)
 
     def remember(self, triple: PolicyTriple, terms: Terms) -> None:
-        with self._lock:
-            self._identities.put((triple.identity, triple.name), terms)
-            if self._plans.entries.get(triple.form.plan) is not terms:
-                self._note(terms.limits)
-            if not terms.assigned:
-                self._plans.put(triple.form.plan, terms)
+        """This is a write for the backlog."""
+        self._identities.put((triple.identity, triple.name), terms)
+        if self._plans.entries.get(triple.form.plan) is not terms:
+            self._note(terms.limits)
+        if not terms.assigned:
+            self._plans.put(triple.form.plan, terms)
 
     def recall(self, triple: PolicyTriple, *, places: bool = False) -> Terms:
         """Return the identity's assigned terms, or else its plan's, its last, or empty ones.
@@ -50,6 +51,7 @@ class PolicyMemory:
         Unless the call can take `places`, a policy on requests in flight is as good as unknown.
         """
         with self._lock:
+            self._backlog.catch_up()
             terms = self._identities.entries.get((triple.identity, triple.name))
             plan = self._plans.entries.get(triple.form.plan)
         if plan and not terms:
@@ -88,6 +90,7 @@ class PolicyMemory:
     def reset(self, key: bytes, policy: Policy) -> list[tuple[str, str]]:
         """End the identity's ban. Return the name and key suffix of each count that it may have."""
         with self._lock:
+            self._backlog.catch_up()
             own = self._identities.entries.get((key, policy.base_name))
             if own:
                 self._note(own.limits)

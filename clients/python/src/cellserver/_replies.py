@@ -1,6 +1,6 @@
 """Reads the replies that decide, and remembers them for an outage.
 
-A reply is validated and remembered at once, as the figures that the store has sent. Statuses are
+A reply is validated at once, and remembered as the figures that the store has sent. Statuses are
 built from those only if the caller or an outage asks for them.
 """
 
@@ -78,6 +78,12 @@ def remember_rule(
     if len(figures) != 5:
         raise ValueError("a limit has five figures")
     sum(figures)  # this raises unless all are integers
+    local.backlog.add(_write_rule, triple, figures, charged, local, now)
+
+
+def _write_rule(
+    triple: RuleTriple, figures: Figures, charged: bool, local: Local, now: float
+) -> None:
     if triple.limit.fail == "local" and not triple.zero:
         counter = triple.identity, triple.name, triple.form.key_suffix, 0
         local.remember(counter, triple.rule, figures, 0 if charged else triple.cost, now)
@@ -198,26 +204,39 @@ def _read_limits(
     wait = retry_after(wait_ms)
     constants = _constants_with_triple if answers and len(answers[0]) > _TRIPLE else _constants
     layout = _layout(tuple([t.policy for t in triples]), *map(constants, answers))
+    for answer in answers:
+        sum(answer[_FIGURES])  # this raises unless all are integers
+    barred = _barred(layout, index) if verdict == _BLOCKED else None
+    local.backlog.add(_write_limits, triples, layout, answers, charged, barred, wait, local, now)
+    if barred:
+        return blocked(triples[next(iter(barred))], wait, None)
+    allowed = verdict == _ALLOWED
+    return deferred(allowed, _details_of_limits, triples, layout, answers, charged, index, wait)
+
+
+def _write_limits(
+    triples: Sequence[Any],
+    layout: _Layout,
+    answers: Sequence[Any],
+    charged: bool,
+    barred: dict[int, bool] | None,
+    wait: float | None,
+    local: Local,
+    now: float,
+) -> None:
     for answer, i, _, name, rule, _, key_suffix in layout.limits:
         triple, figures = triples[i], answers[answer][_FIGURES]
         if rule is None:
-            remember_rule(triple, figures, charged, local, now)
-            continue
-        sum(figures)  # this raises unless all are integers
-        if key_suffix:
+            _write_rule(triple, figures, charged, local, now)
+        elif key_suffix:
             need = 1 if charged else triple.cost or 1
             local.remember((triple.identity, name, key_suffix, 1), rule, figures, need, now)
-    barred = _barred(layout, index) if verdict == _BLOCKED else None
     for i, terms, _, ban in layout.standings:
         if barred and i in barred:
             terms = terms._replace(blocked_until=now + (wait or math.inf), banned=barred[i])
         elif ban:
             terms = terms._replace(blocked_until=now + ban, banned=True)
         local.policies.remember(triples[i], terms)
-    if barred:
-        return blocked(triples[next(iter(barred))], wait, None)
-    allowed = verdict == _ALLOWED
-    return deferred(allowed, _details_of_limits, triples, layout, answers, charged, index, wait)
 
 
 def _barred(layout: _Layout, index: int) -> dict[int, bool]:

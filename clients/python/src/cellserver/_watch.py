@@ -80,6 +80,8 @@ class LoopWatch:
         if alone and self._loan.step(self._write, self):
             if not self._timed:
                 self._set_timer()
+            if call.meanwhile:
+                call.meanwhile()
         elif not self._write_is_due:
             self._write_is_due = True
             self.loop.call_soon(self._write_queued)
