@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"runtime"
 	"time"
 )
 
@@ -55,6 +56,13 @@ func (c *conn) wait(ctx context.Context, call *Call, until time.Time) bool {
 // readForLocked is the reader until the call has finished, ctx has ended or until has passed.
 func (c *conn) readForLocked(ctx context.Context, call *Call, until time.Time) {
 	c.reading = true
+	// A server on the only CPU has answered before the write returns. The read would then never wait, and no other
+	// caller could run and join a batch. With more CPUs, yielding would wake a thread.
+	if runtime.GOMAXPROCS(0) == 1 {
+		c.mu.Unlock()
+		runtime.Gosched()
+		c.mu.Lock()
+	}
 	if ctx.Done() != nil {
 		defer context.AfterFunc(ctx, c.interrupt)()
 	}
