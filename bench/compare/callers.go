@@ -56,6 +56,7 @@ type checkout struct {
 	dir       string
 	programs  string // this tree's bench/clients
 	goProgram string
+	suffix    string // of the names of its rows
 }
 
 // openCheckout builds the Go program for the tree in dir, or for this tree if that is empty.
@@ -69,7 +70,7 @@ func (b *bench) openCheckout(ctx context.Context, dir string) (*checkout, error)
 	if dir == "" {
 		dir = root
 	}
-	c := &checkout{dir, filepath.Join(root, "bench", "clients"), filepath.Join(folder, "callers")}
+	c := &checkout{dir: dir, programs: filepath.Join(root, "bench", "clients"), goProgram: filepath.Join(folder, "callers")}
 	sources, _ := filepath.Glob(filepath.Join(c.programs, "go", "*.go")) // the pattern is valid
 	return c, c.build(ctx, c.goProgram, slices.DeleteFunc(sources, func(name string) bool { return strings.HasSuffix(name, "_test.go") })...)
 }

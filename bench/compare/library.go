@@ -26,21 +26,20 @@ const (
 
 // interfaces are the ways to use our libraries, each with its usual peer.
 var interfaces = map[string]struct {
-	language  language
-	framework bool
-	peer      string
+	language language
+	peer     string
 }{
-	"go":       {golang, false, "redis_rate"},
-	"python":   {python, false, "limits"},
-	"asyncio":  {python, false, "limits, blocking"},
-	"node":     {node, false, "rate-limiter-flexible"},
-	"net/http": {golang, true, "redis_rate"},
-	"fastapi":  {python, true, "slowapi"},
-	"flask":    {python, true, "Flask-Limiter"},
-	"django":   {python, true, "django-ratelimit"},
-	"express":  {node, true, "express-rate-limit"},
-	"fastify":  {node, true, "@fastify/rate-limit"},
-	"hono":     {node, true, "hono-rate-limiter"},
+	"go":       {golang, "redis_rate"},
+	"python":   {python, "limits"},
+	"asyncio":  {python, "limits, blocking"},
+	"node":     {node, "rate-limiter-flexible"},
+	"net/http": {golang, "redis_rate"},
+	"fastapi":  {python, "slowapi"},
+	"flask":    {python, "Flask-Limiter"},
+	"django":   {python, "django-ratelimit"},
+	"express":  {node, "express-rate-limit"},
+	"fastify":  {node, "@fastify/rate-limit"},
+	"hono":     {node, "hono-rate-limiter"},
 }
 
 var (
@@ -112,7 +111,7 @@ func (b *bench) compareInterface(ctx context.Context, trees []*checkout, name, s
 
 	t := &table{title: fmt.Sprintf("%s, %s store, %d at a time", name, store, b.clients), columns: callColumns, compared: len(callColumns)}
 	calls, start := []string{ruleCall, closedCall, policyCall, reserveCall}, b.startLibrary
-	if interfaces[name].framework {
+	if slices.Contains(frameworks, name) {
 		t.title = "What a limit adds in " + t.title
 		calls = []string{ruleCall, policyCall}
 		if start, err = b.besideNoLimit(ctx, trees[0], ourJob); err != nil {
@@ -125,16 +124,17 @@ func (b *bench) compareInterface(ctx context.Context, trees []*checkout, name, s
 		return err
 	}
 	t.add(peer, turn)
-	for i, tree := range trees {
-		for _, ourJob.Call = range calls {
+	for _, tree := range trees {
+		for _, call := range calls {
+			ourJob.Call = call
 			if turn, err = start(ctx, tree, ourJob, ours); err != nil {
 				return err
 			}
-			suffix, beside := []string{"", ", " + baseline}[i], peer
-			if ourJob.Call == reserveCall {
-				beside = policyCall + suffix
+			beside := peer
+			if call == reserveCall {
+				beside = policyCall + tree.suffix
 			}
-			t.add(ourJob.Call+suffix, turn, beside, ourJob.Call+", "+baseline)
+			t.add(call+tree.suffix, turn, beside, call+baselineSuffix)
 		}
 	}
 	return b.compare(ctx, t, b.rounds)

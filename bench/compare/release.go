@@ -13,6 +13,9 @@ func defineRelease(p *plan, flags *flag.FlagSet) {
 	flags.StringVar(&p.checkout, "checkout", "", "a checkout of an earlier release, with its Node package built")
 }
 
+// baselineSuffix marks the rows of -checkout.
+const baselineSuffix = ", " + baseline
+
 // openCheckouts returns this tree, and then the one of -checkout if there is one.
 func (b *bench) openCheckouts(ctx context.Context) ([]*checkout, error) {
 	this, err := b.openCheckout(ctx, "")
@@ -20,7 +23,11 @@ func (b *bench) openCheckouts(ctx context.Context) ([]*checkout, error) {
 		return []*checkout{this}, err
 	}
 	earlier, err := b.openCheckout(ctx, b.checkout)
-	return []*checkout{this, earlier}, err
+	if err != nil {
+		return nil, err
+	}
+	earlier.suffix = baselineSuffix
+	return []*checkout{this, earlier}, nil
 }
 
 // release measures the CPU time that each library and cellgate take themselves, beside those of -checkout.
@@ -37,8 +44,7 @@ func (b *bench) release(ctx context.Context) error {
 		return err
 	}
 	t := &table{title: "The library or cellgate alone", columns: []string{cpuColumn, timeColumn}, compared: 1}
-	for i, tree := range trees {
-		suffix := []string{"", ", " + baseline}[i]
+	for _, tree := range trees {
 		for _, name := range libraries {
 			c, err := b.startCallers(tree, job{Interface: name, Call: ruleCall, URL: "redis://" + testenv.Address(store.port)})
 			if err == nil {
@@ -47,7 +53,7 @@ func (b *bench) release(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			t.add(name+suffix, b.turnOf(c, c.process), name+", "+baseline)
+			t.add(name+tree.suffix, b.turnOf(c, c.process), name+baselineSuffix)
 		}
 		binary := filepath.Join(filepath.Dir(tree.goProgram), ourGate)
 		if err := tree.build(ctx, binary, "./cmd/cellgate"); err != nil {
@@ -61,7 +67,7 @@ func (b *bench) release(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		t.add(ourGate+suffix, b.turnOf(c, g.process), ourGate+", "+baseline)
+		t.add(ourGate+tree.suffix, b.turnOf(c, g.process), ourGate+baselineSuffix)
 	}
 	return b.compare(ctx, t, b.rounds)
 }
