@@ -12,26 +12,6 @@ import (
 // it may be over its limit, or find its key there. So each runs in an engine.Trial, and gets OOM if that
 // has to be undone. A transaction or a script is one trial, and so is never left half done.
 
-// lengthens has the commands that add no key, but can make a short key a long one.
-var lengthens = []string{"expire", "pexpire", "expireat", "pexpireat", "persist", "getex"}
-
-func mayAdd(row *command.Command) bool {
-	return row.Has(command.DenyOOM) || slices.Contains(lengthens, row.FullName())
-}
-
-// isScript reports whether a command runs a script that may write.
-func (c *operation) isScript() bool { return c.Name == "eval" || c.Name == "evalsha" }
-
-// harmless has the commands without keys that change nothing, but lack the flag ReadOnly.
-var harmless = []string{"ping", "echo", "time", "info", "select", "eval_ro", "evalsha_ro"}
-
-// isUndoable reports whether a trial can take back all that a command does, or holds it back, as it does with messages. A script
-// judges its commands itself.
-func (c *operation) isUndoable() bool {
-	isOnKeys := c.keyed != nil || c.decide != nil || c.Has(command.ReadOnly)
-	return isOnKeys || c.Has(command.Publishes) || c.isScript() || slices.Contains(harmless, c.Name)
-}
-
 // mayNeedRoom reports whether a call needs a trial. The usual calls of known callers do without.
 func (l *loop) mayNeedRoom(c *call, e *engine.Engine) bool {
 	switch {
