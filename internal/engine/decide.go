@@ -19,7 +19,7 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 	if entry.Exists() {
 		stored = *entry.Value()
 	}
-	if mayBeString := !entry.Exists() && e.hasStrings(key.DB); mayBeString || e.trial != nil {
+	if mayBeString := !entry.Exists() && e.hasStrings(key.DB); mayBeString || e.undo != nil {
 		return e.throttleInSteps(key, limit, quantity, decision)
 	}
 	e.countLookup(stored)
@@ -56,7 +56,7 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 	return nil
 }
 
-// throttleInSteps is Throttle for a key that may be a string, or during a trial.
+// throttleInSteps is Throttle for a key that may be a string, or under an undo log.
 func (e *Engine) throttleInSteps(key *Key, limit *gcra.Limit, quantity int64, decision *gcra.Decision) error {
 	entry, err := e.decideOnTAT(key, limit, quantity, decision)
 	if err == nil {

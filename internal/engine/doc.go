@@ -40,7 +40,7 @@
 // place of Evict while TicketsGoFirst says so.
 //
 // Under KeepLongLimits, Evict spares every key but those that a limit of up to ShortLife has written (level.go). The
-// caller then bounds SparedBytes: while it has a Shortage, it runs the calls that may need room in a Trial.
+// caller then bounds SparedBytes: while it has a Shortage, it runs the calls that may need room under an UndoLog.
 //
 // # Rankings
 //

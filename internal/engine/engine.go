@@ -34,8 +34,8 @@ type Engine struct {
 	level     eviction.Level // of the key that is being stored
 	keepsLong bool           // see KeepLongLimits
 	isStopped bool           // see StopAt
-	trial     *Trial         // nil: there is none
-	undone    uint64         // changes of trials, which Stats leaves out
+	undo      *UndoLog       // nil: none is open
+	undone    uint64         // changes that were undone, which Stats leaves out
 	now       int64          // Unix ns, the latest time given
 	stats     Stats
 	swaps     uint64  // of databases, ever
@@ -262,7 +262,7 @@ func (e *Engine) put(key *Key, entry keyspace.Entry, tatNanos int64, level evict
 	case tatNanos <= e.now:
 		e.Delete(*key)
 		return before, false
-	case e.trial != nil && !e.trial.admits(e, key, TATValue(tatNanos), use):
+	case e.undo != nil && !e.undo.admits(e, key, TATValue(tatNanos), use):
 		return before, false
 	case entry.Exists():
 		before, *entry.Value() = *entry.Value(), tatNanos
@@ -278,7 +278,7 @@ func (e *Engine) put(key *Key, entry keyspace.Entry, tatNanos int64, level evict
 
 // Delete removes the key and says whether it was there, alive.
 func (e *Engine) Delete(key Key) bool {
-	if e.trial != nil && e.Live(key) && !e.trial.admits(e, &key, absent, 0) {
+	if e.undo != nil && e.Live(key) && !e.undo.admits(e, &key, absent, 0) {
 		return false
 	}
 	if tatNanos, live := e.peek(&key); live {

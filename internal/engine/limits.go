@@ -61,7 +61,7 @@ func (e *Engine) ThrottleCounters(requests []Request, siblings SiblingMode) ([]g
 	if err != nil {
 		return nil, err
 	}
-	if e.trial != nil && !e.findRoom(requests, decisions) {
+	if e.undo != nil && !e.findRoom(requests, decisions) {
 		return nil, ErrNoRoom
 	}
 	// An insertion may move other entries, or take the place of a dead one. So keys that have an entry come first.
@@ -70,7 +70,7 @@ func (e *Engine) ThrottleCounters(requests []Request, siblings SiblingMode) ([]g
 		switch r, d := &requests[i], &decisions[i]; {
 		case !r.entry.Exists():
 			missing = true
-		case d.Write == gcra.Store && r.Quantity > 0 && e.trial == nil: // what carryOut would do, without its three calls
+		case d.Write == gcra.Store && r.Quantity > 0 && e.undo == nil: // what carryOut would do, without its three calls
 			e.countAllowed(&r.Key, r.Quantity)
 			if use := e.setLevel(levelAfter(&r.Limit, d)); use != r.entry.Use() {
 				e.databases[r.Key.DB].Mark(r.entry, len(r.Key.Bytes), use)

@@ -31,7 +31,7 @@ const (
 	Never
 )
 
-// ErrNoRoom is for a call that has made its Trial fail. Whoever has begun the trial chooses the reply.
+// ErrNoRoom is for a call that has made its UndoLog fail. Whoever has begun that chooses the reply.
 var ErrNoRoom = errors.New("OOM the server has no room for this call")
 
 // counterBytes is the length up to which a value may always grow. That is enough for any integer.
@@ -68,7 +68,7 @@ func (e *Engine) footprintOf(key *Key, v Value, use keyspace.Use) footprint {
 	return f
 }
 
-// MayNeedRoom reports whether any shortage could refuse a call on a limit. One that cannot needs no Trial.
+// MayNeedRoom reports whether any shortage could refuse a call on a limit. One that cannot needs no UndoLog.
 func (e *Engine) MayNeedRoom(key *Key, limit *gcra.Limit) bool {
 	grows := limit.Window && limit.Kind == gcra.Log
 	return !e.alwaysHasRoom(limit) && (grows || !e.isKept(key))
@@ -101,10 +101,10 @@ func (e *Engine) findRoom(requests []Request, decisions []gcra.Decision) bool {
 }
 
 // FindsRoom reports whether a request that has passed may write its key, now or in a later charge, as far as that can be
-// told before any key is written. If not, the trial fails. A refund adds no key.
+// told before any key is written. If not, the undo log fails. A refund adds no key.
 func (e *Engine) FindsRoom(r *Request) bool {
-	if e.trial == nil || r.Quantity < 0 || e.alwaysHasRoom(&r.Limit) || e.isKept(&r.Key) {
+	if e.undo == nil || r.Quantity < 0 || e.alwaysHasRoom(&r.Limit) || e.isKept(&r.Key) {
 		return true
 	}
-	return !e.trial.refuses(ForNewKeys, keyspace.EntryBytes(len(r.Key.Bytes)))
+	return !e.undo.refuses(ForNewKeys, keyspace.EntryBytes(len(r.Key.Bytes)))
 }

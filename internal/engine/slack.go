@@ -47,8 +47,8 @@ func (e *Engine) ForgetSlack() { e.skip.slack.untilNanos = 0 }
 
 // TellSlack tells the sink of one key, if it may lack calls because of SetSlack.
 func (e *Engine) TellSlack(key Key) {
-	if e.trial != nil {
-		e.trial.retell(e, &key)
+	if e.undo != nil {
+		e.undo.retell(e, &key)
 		return
 	}
 	if entry, v, live := e.findValue(&key); live && e.maybeHasSlack(v) {

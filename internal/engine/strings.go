@@ -135,11 +135,11 @@ func (e *Engine) storeString(
 		level = e.levelByExpiry(expiryMillis, formerMillis, former.Use())
 	}
 	use := e.setLevel(level)
-	if e.trial != nil {
-		if !e.trial.admits(e, key, Value{Bytes: value, ExpiryMillis: expiryMillis}, use) {
+	if e.undo != nil {
+		if !e.undo.admits(e, key, Value{Bytes: value, ExpiryMillis: expiryMillis}, use) {
 			return
 		}
-		sinks = nil // the trial tells them
+		sinks = nil // the undo log tells them
 	}
 	if !entry.Exists() {
 		if former.Exists() {

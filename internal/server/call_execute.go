@@ -135,7 +135,7 @@ func (l *loop) stage(c *call, e *engine.Engine) {
 	c.reply, c.unwritten = c.freshReply(), nothingUnwritten
 	switch {
 	case c.err != nil:
-	case l.room.shortage != engine.NoShortage && l.mayNeedRoom(c, e): // apply runs it in a trial
+	case l.room.shortage != engine.NoShortage && l.mayNeedRoom(c, e): // apply runs it under an undo log
 	case c.command.decide != nil:
 		c.err, c.unwritten = c.command.decide(e, &c.key, &c.limit, c.quantity, &c.decision), unwrittenDecision
 	case c.command == l.server.short[shortCheck] && c.check != nil && l.server.policies.IsPlain(c.check):
@@ -175,11 +175,11 @@ func (b *batch) appendReplies() {
 // apply executes one call on its shard's engine and appends the reply to dst in the given version of RESP.
 func (l *loop) apply(c *call, e *engine.Engine, version int, dst []byte) []byte {
 	err := c.err
-	isTried := l.room.shortage != engine.NoShortage && err == nil && l.beginTrial(c, e)
+	mayBeUndone := l.room.shortage != engine.NoShortage && err == nil && l.beginUndoLog(c, e)
 	if err == nil && c.command.decide != nil {
 		decision := &l.decision
 		err = c.command.decide(e, &c.key, &c.limit, c.quantity, decision)
-		if isTried && !l.endTrial() {
+		if mayBeUndone && !l.endUndoLog() {
 			err = fullError(c.command)
 		}
 		if err == nil {
@@ -193,7 +193,7 @@ func (l *loop) apply(c *call, e *engine.Engine, version int, dst []byte) []byte 
 		w.Error(c.command.errorText(err))
 	} else {
 		c.command.keyed(l.server, c, w)
-		if isTried && !l.endTrial() {
+		if mayBeUndone && !l.endUndoLog() {
 			w.Buf = w.Buf[:len(dst)]
 			w.Error(fullError(c.command).Error())
 		}

@@ -64,8 +64,8 @@ var closedGates = []struct {
 	}},
 	{"memory", "GET k", func(l *loop, _ *conn) error {
 		e := engine.New(keyspace.NewHasher())
-		l.room.trial.Begin(engine.ForNewKeys)
-		l.room.trial.Join(e)
+		l.room.undo.Begin(engine.ForNewKeys)
+		l.room.undo.Join(e)
 		e.Store(engine.Key{Bytes: []byte("k")}, 1)
 		return nil
 	}, [ways]string{byScript: errOOM.Error(), byReadOnlyScript: errOOM.Error()}},

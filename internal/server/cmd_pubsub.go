@@ -76,8 +76,8 @@ func (t *naming) gathered() *gathering { return nil }
 // publishTo returns the handler of PUBLISH or SPUBLISH. In a cluster, only the subscribers at this node are counted.
 func publishTo(kind channelKind) func(*loop, *session, [][]byte, *resp.Writer) {
 	return func(l *loop, _ *session, args [][]byte, w *resp.Writer) {
-		if l.room.trial.IsOpen() {
-			w.Int(int64(l.spreadAfterTrial(kind, argv.CloneWords(args))))
+		if l.room.undo.IsOpen() {
+			w.Int(int64(l.spreadIfKept(kind, argv.CloneWords(args))))
 		} else if receivers, err := l.spread(kind, args); err != nil {
 			w.Error(err.Error())
 		} else {
@@ -96,9 +96,9 @@ func (l *loop) spread(kind channelKind, args [][]byte) (receivers int, err error
 	return l.server.publish(kind, args[1], args[2]), nil
 }
 
-// spreadAfterTrial is spread for a step that may yet be refused for lack of memory, and then must not have published anything.
-func (l *loop) spreadAfterTrial(kind channelKind, args [][]byte) (receivers int) {
-	l.room.trial.HoldBack(argv.MemoryOf(args), func() {
+// spreadIfKept is spread for a step that may yet be refused for lack of memory, and then must not have published anything.
+func (l *loop) spreadIfKept(kind channelKind, args [][]byte) (receivers int) {
+	l.room.undo.HoldBack(argv.MemoryOf(args), func() {
 		if _, err := l.spread(kind, args); err != nil {
 			l.server.pubsub.lost.Add(1) // it is too late for an error
 		}

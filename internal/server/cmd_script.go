@@ -42,7 +42,7 @@ func (r *scriptRun) Call(words [][]byte, version int) []byte {
 	} else {
 		l.carryOut(&r.session, cmd, words, w)
 		l.feedScripted(r.session.db, cmd, words)
-		if l.room.trial.HasFailed() {
+		if l.room.undo.HasFailed() {
 			w.Buf = w.Buf[:0]
 			w.Error(errOOM.Error())
 		}
@@ -195,10 +195,10 @@ func (l *loop) runScript(c *conn, program *script.Program, keys, args [][]byte, 
 	run.began, run.areGatesOpen = l.bookedTo, l.areGatesOpen(c)
 	run.yieldAt, run.isBusy, run.hasFailed = l.busyFrom(run.began), false, false
 	start := len(w.Buf)
-	owes, isTried, hasWritten := false, !run.readOnly && !program.Flags.AllowOOM, false
-	fits := l.asWhole(isTried, func() {
+	owes, mayBeUndone, hasWritten := false, !run.readOnly && !program.Flags.AllowOOM, false
+	fits := l.asWhole(mayBeUndone, func() {
 		owes = l.server.scripts.Run(program, keys, args, run, w)
-		hasWritten = l.room.trial.HasWrites()
+		hasWritten = l.room.undo.HasWrites()
 	})
 	// The script's reply stands if it rests on no undone write, or is the error itself, with its line.
 	if !fits && hasWritten && !bytes.HasPrefix(w.Buf[start:], []byte("-"+errOOM)) {

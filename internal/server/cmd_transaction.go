@@ -78,7 +78,7 @@ func (l *loop) runQueued(c *conn, transaction *transaction, w *resp.Writer) {
 	ranSlow := false
 	w.Array(len(transaction.commands))
 	for i, queued := range transaction.commands {
-		if l.room.trial.HasFailed() {
+		if l.room.undo.HasFailed() {
 			break
 		}
 		if i%keyspace.PreloadKeys == 0 {

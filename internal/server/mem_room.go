@@ -5,7 +5,7 @@ import (
 	"github.com/cellserver/cellserver/internal/engine"
 )
 
-// This file says what a full server has no room for. mem_trial.go refuses the calls that need such room.
+// This file says what a full server has no room for. mem_undo.go refuses the calls that need such room.
 //
 // Under volatile-short, the keys that are never evicted may fill maxmemory but for the two shares below.
 // Clients' buffers do not count for that, so they cost only short keys. Under any other policy, a server is
@@ -23,7 +23,7 @@ const (
 type room struct {
 	isTight  bool // shards are packed and keys evicted before calls add any
 	shortage engine.Shortage
-	trial    engine.Trial // of the command, transaction or script that is running under a shortage
+	undo     engine.UndoLog // of the command, transaction or script that is running under a shortage
 
 	// ceilingBytes is what the shard's entries used when eviction last kept pace, or 0 if memory is not tight. The shard guards it.
 	ceilingBytes int64

@@ -5,10 +5,10 @@ import (
 	"github.com/cellserver/cellserver/internal/engine"
 )
 
-// This file has what the commands do differently while memory is short. The server then runs them in an
-// engine.Trial, which undoes a call that needs more room than there is.
+// This file has what the commands do differently while memory is short. The server then runs them under an
+// engine.UndoLog, which undoes a call that needs more room than there is.
 
-// MayNeedRoom reports whether a prepared call needs a trial.
+// MayNeedRoom reports whether a prepared call needs an undo log.
 func (s *Service) MayNeedRoom(c *Check) bool {
 	if c.whole != nil || !s.IsPlain(c) {
 		return true

@@ -9,10 +9,10 @@ import (
 )
 
 // This file runs commands under a shortage of memory. Only its outcome shows whether a call needs room:
-// it may be over its limit, or find its key there. So each runs in an engine.Trial, and gets OOM if that
-// has to be undone. A transaction or a script is one trial, and so is never left half done.
+// it may be over its limit, or find its key there. So each runs under an engine.UndoLog, and gets OOM if it
+// has to be undone. A transaction or a script has one undo log, and so is never left half done.
 
-// mayNeedRoom reports whether a call needs a trial. The usual calls of known callers do without.
+// mayNeedRoom reports whether a call needs an undo log. The usual calls of known callers do without.
 func (l *loop) mayNeedRoom(c *call, e *engine.Engine) bool {
 	switch {
 	case !c.command.mayAdd || l.isJudgedWhole:
@@ -27,52 +27,52 @@ func (l *loop) mayNeedRoom(c *call, e *engine.Engine) bool {
 	return true
 }
 
-// beginTrial begins one for a call whose first key is in that engine, and returns false if it needs none.
-func (l *loop) beginTrial(c *call, e *engine.Engine) bool {
+// beginUndoLog begins one for a call whose first key is in that engine, and returns false if it needs none.
+func (l *loop) beginUndoLog(c *call, e *engine.Engine) bool {
 	if !l.mayNeedRoom(c, e) {
 		return false
 	}
 	if l.holds != nil {
-		l.beginTrialOfStep()
+		l.beginUndoLogOfStep()
 		return true
 	}
-	l.room.trial.Begin(l.room.shortage)
-	l.room.trial.Join(e)
+	l.room.undo.Begin(l.room.shortage)
+	l.room.undo.Join(e)
 	return true
 }
 
-// beginTrialOfStep begins a trial on all shards that the loop holds.
-func (l *loop) beginTrialOfStep() {
-	l.room.trial.Begin(l.room.shortage)
+// beginUndoLogOfStep begins an undo log on all shards that the loop holds.
+func (l *loop) beginUndoLogOfStep() {
+	l.room.undo.Begin(l.room.shortage)
 	for i, isHeld := range l.holds {
 		if isHeld {
-			l.room.trial.Join(l.server.shards.At(i).Engine())
+			l.room.undo.Join(l.server.shards.At(i).Engine())
 		}
 	}
 }
 
-// endTrial reports whether the changes are kept.
-func (l *loop) endTrial() (fits bool) {
-	if fits = l.room.trial.End(); !fits {
+// endUndoLog reports whether the changes are kept.
+func (l *loop) endUndoLog() (fits bool) {
+	if fits = l.room.undo.End(); !fits {
 		l.server.maxmemory.refused.Add(1)
 	}
 	return fits
 }
 
 // asWhole runs the commands of a transaction or a script, and returns false if they are undone. Within
-// another such step, that one decides. Without isTried, they take the room that they need.
-func (l *loop) asWhole(isTried bool, run func()) (fits bool) {
+// another such step, that one decides. Without mayBeUndone, they take the room that they need.
+func (l *loop) asWhole(mayBeUndone bool, run func()) (fits bool) {
 	if l.room.shortage == engine.NoShortage || l.isJudgedWhole {
 		run()
 		return true
 	}
-	if isTried {
-		l.beginTrialOfStep()
+	if mayBeUndone {
+		l.beginUndoLogOfStep()
 	}
 	l.isJudgedWhole = true
 	run()
 	l.isJudgedWhole = false
-	return !l.room.trial.IsOpen() || l.endTrial()
+	return !l.room.undo.IsOpen() || l.endUndoLog()
 }
 
 const errExecFull = "EXECABORT Transaction discarded because of: " + errOOM
@@ -98,22 +98,22 @@ func (l *loop) runIfRoom(c *conn, t *transaction, w *resp.Writer) {
 	}
 }
 
-// judgeMemory refuses the commands of a script whose trial has failed. A write that cannot be undone,
-// such as FLUSHDB, ends the trial: the script fails there, or else may finish.
+// judgeMemory refuses the commands of a script whose undo log has failed. A write that cannot be undone,
+// such as FLUSHDB, ends the undo log: the script fails there, or else may finish.
 func judgeMemory(l *loop, _ *conn, cmd *operation, words [][]byte, _ way) error {
-	trial := &l.room.trial
-	if !trial.IsOpen() {
+	undo := &l.room.undo
+	if !undo.IsOpen() {
 		if cmd.Has(command.DenyOOM) && l.fillsMemory(words) {
 			return errOOM
 		}
 		return nil
 	}
 	isFinal := cmd.Has(command.Write) && !cmd.isUndoable()
-	if trial.HasFailed() || (isFinal && !trial.Fits()) {
+	if undo.HasFailed() || (isFinal && !undo.Fits()) {
 		return errOOM
 	}
 	if isFinal {
-		l.endTrial()
+		l.endUndoLog()
 	}
 	return nil
 }

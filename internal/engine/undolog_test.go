@@ -75,20 +75,20 @@ func writeAny(random *rand.Rand, e *Engine, hasher keyspace.Hasher) {
 	}
 }
 
-// TestTrialIsAllOrNothing: a trial that fits leaves what the same writes leave without one, and any other
+// TestUndoLogIsAllOrNothing: a step that fits leaves what the same writes leave without an undo log, and any other
 // leaves what was there. Sinks follow either way.
-func TestTrialIsAllOrNothing(t *testing.T) {
+func TestUndoLogIsAllOrNothing(t *testing.T) {
 	seed := testenv.Seed()
 	t.Log("seed", seed)
 	random, hasher := rand.New(rand.NewPCG(seed, 1)), keyspace.NewHasher()
-	tried, free := keeping(hasher), keeping(hasher)
+	guarded, free := keeping(hasher), keeping(hasher)
 	sink := &leveledFollower{follower: follower{Engine: keeping(hasher)}}
-	tried.Attach(sink)
-	var trial Trial
+	guarded.Attach(sink)
+	var undo UndoLog
 	outcomes := map[bool]int{}
 	for step := range 4000 {
-		now := tried.now + random.Int64N(int64(20*time.Second))
-		for _, e := range []*Engine{tried, free, sink.Engine} {
+		now := guarded.now + random.Int64N(int64(20*time.Second))
+		for _, e := range []*Engine{guarded, free, sink.Engine} {
 			e.Advance(now)
 		}
 		writes, writesSeed := 1+random.IntN(4), random.Uint64()
@@ -97,29 +97,29 @@ func TestTrialIsAllOrNothing(t *testing.T) {
 				writeAny(same, e, hasher)
 			}
 		}
-		stats, told, changes, isTold := tried.Stats(), sink.told, tried.ChangeCount(), false
+		stats, told, changes, isTold := guarded.Stats(), sink.told, guarded.ChangeCount(), false
 		fits := true
 		if shortage := Shortage(random.IntN(3)); shortage == NoShortage {
-			writeAll(tried)
+			writeAll(guarded)
 		} else {
-			trial.Begin(shortage)
-			trial.Join(tried)
-			writeAll(tried)
-			tried.Afterwards(func() { isTold = true })
+			undo.Begin(shortage)
+			undo.Join(guarded)
+			writeAll(guarded)
+			guarded.Afterwards(func() { isTold = true })
 			if sink.told != told || isTold {
-				t.Fatalf("step %d: a change was told during the trial", step)
+				t.Fatalf("step %d: a change was told while the undo log was open", step)
 			}
-			fits = trial.End()
+			fits = undo.End()
 			outcomes[fits]++
-			if isTold != fits || !fits && (sink.told != told || tried.Stats() != stats) || tried.ChangeCount() < changes {
-				t.Fatalf("step %d: fits: %t, told: %t and %d effects, %+v after %+v", step, fits, isTold, sink.told-told, tried.Stats(), stats)
+			if isTold != fits || !fits && (sink.told != told || guarded.Stats() != stats) || guarded.ChangeCount() < changes {
+				t.Fatalf("step %d: fits: %t, told: %t and %d effects, %+v after %+v", step, fits, isTold, sink.told-told, guarded.Stats(), stats)
 			}
 		}
 		if fits {
 			writeAll(free)
 		}
 		want, _ := contents(free)
-		for name, e := range map[string]*Engine{"engine": tried, "sink": sink.Engine} {
+		for name, e := range map[string]*Engine{"engine": guarded, "sink": sink.Engine} {
 			if got, _ := contents(e); !maps.Equal(got, want) {
 				t.Fatalf("step %d, fits: %t: the %s has\n%v, want\n%v", step, fits, name, got, want)
 			}
