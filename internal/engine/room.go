@@ -27,8 +27,6 @@ const (
 	ForKnownCallers
 	// ForBlocks also refuses the assignment that blocks a caller, with which an operator ends a flood.
 	ForBlocks
-	// Never is worse than any shortage that there can be.
-	Never
 )
 
 // ErrNoRoom is for a call that has made its UndoLog fail. Whoever has begun that chooses the reply.

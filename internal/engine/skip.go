@@ -38,14 +38,6 @@ func (e *Engine) SkipShortLived(sink Effects, minTTLNanos int64) {
 	e.setSinks(e.sinks)
 }
 
-// SkipNothing runs do, all of whose changes the sink of SkipShortLived gets.
-func (e *Engine) SkipNothing(do func()) {
-	minTTLNanos, share := e.skip.minTTLNanos, e.skip.slack.share
-	e.skip.minTTLNanos, e.skip.slack.share = 0, 0
-	do()
-	e.skip.minTTLNanos, e.skip.slack.share = minTTLNanos, share
-}
-
 // chooseOthers must be called whenever the sinks change.
 func (s *skipping) chooseOthers(sinks fanOut) {
 	s.others = nil

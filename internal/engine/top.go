@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"math"
-
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/engine/topk"
 )
@@ -109,14 +107,6 @@ func (e *Engine) countRefused(key *Key, limit *gcra.Limit) {
 		e.refused(key.DB, key.Bytes)
 	}
 	e.sampleRefusal(key, limit)
-}
-
-// Uncounted runs charges of tokens that no call has brought, so that neither the rankings nor Stats.Allowed have them.
-func (e *Engine) Uncounted(charge func()) {
-	allowed, left := e.stats.Allowed, e.sampler.left
-	e.sampler.left = math.MaxInt64
-	charge()
-	e.stats.Allowed, e.sampler.left = allowed, left
 }
 
 // CountRefusal counts a call that was refused although no limit has decided so, as by a ban.

@@ -17,28 +17,19 @@ import (
 //
 // Its engines must not be flushed, swapped, swept or evicted from meanwhile. The zero UndoLog is ready for Begin.
 type UndoLog struct {
-	shortage   Shortage // NoShortage: the undo log is not open
-	hasFailed  bool
-	mode       mode
-	hasSkipped bool // a write for lack of room, since IfRoom began
+	shortage  Shortage // NoShortage: the undo log is not open
+	hasFailed bool
+	treatment Treatment // of a write that lacks room: Optional, Excused or none
+	refusals  int       // of writes, for lack of room
 
 	addedBytes [ForBlocks]int // by the first shortage that would refuse them
 
-	engines    []joined
-	writes     []write
-	text       []byte // the keys and former values of writes
-	afterwards []func()
-	heldBytes  int // of what HoldBack was given
+	engines   []joined
+	writes    []write
+	text      []byte // the keys and former values of writes
+	onCommit  []func()
+	heldBytes int // of what HoldBack was given
 }
-
-// A mode says what becomes of a write that lacks room.
-type mode uint8
-
-const (
-	required mode = iota // it fails the undo log
-	optional             // it is left out
-	excused              // it is made
-)
 
 // joined is an engine as it was when it joined.
 type joined struct {
@@ -87,7 +78,7 @@ func (u *UndoLog) HasWrites() bool { return len(u.writes) > 0 || u.heldBytes > 0
 // HoldBack makes an effect that nothing could undo a part of the open undo log: it happens at the end, if the changes are kept.
 // bytes is the memory that it needs until then.
 func (u *UndoLog) HoldBack(bytes int, effect func()) {
-	u.afterwards = append(u.afterwards, effect)
+	u.onCommit = append(u.onCommit, effect)
 	u.heldBytes += bytes + heldEffectBytes
 	u.hasFailed = u.hasFailed || u.isTooLarge()
 }
@@ -119,8 +110,8 @@ func (u *UndoLog) End() (fits bool) {
 	for i := range u.writes {
 		u.writes[i].tell(fits)
 	}
-	for i := 0; fits && i < len(u.afterwards); i++ {
-		u.afterwards[i]()
+	for i := 0; fits && i < len(u.onCommit); i++ {
+		u.onCommit[i]()
 	}
 	u.reset()
 	return fits
@@ -141,15 +132,15 @@ func (u *UndoLog) lacksRoom(refusedAt Shortage, bytes int) bool {
 	return bytes > 0 && u.shortage >= refusedAt
 }
 
-// refuses is lacksRoom, and draws the conclusion that the mode asks for.
+// refuses is lacksRoom, and draws the conclusion that the treatment asks for.
 func (u *UndoLog) refuses(refusedAt Shortage, bytes int) bool {
-	if u.mode == excused || !u.lacksRoom(refusedAt, bytes) {
+	if u.treatment == Excused || !u.lacksRoom(refusedAt, bytes) {
 		return false
 	}
-	if u.mode == required {
+	if u.treatment != Optional {
 		u.hasFailed = true
 	}
-	u.hasSkipped = true
+	u.refusals++
 	return true
 }
 
@@ -168,7 +159,7 @@ func (u *UndoLog) admits(e *Engine, key *Key, next Value, use keyspace.Use) bool
 	if to.bytes > 0 && !mayYetExpire && u.refuses(to.refusedAt, to.bytes-from.bytes) {
 		return false
 	}
-	if u.mode != excused {
+	if u.treatment != Excused {
 		u.addedBytes[from.refusedAt] -= from.bytes
 		u.addedBytes[to.refusedAt] += to.bytes
 	}
@@ -238,52 +229,12 @@ func (w *write) tell(isKept bool) {
 	}
 }
 
-// Suppose runs a function whose writes all get room, and then undoes them. No sink hears of them, so a command that only
-// reads can see what a write would make of the keys. It may run while another undo log is open.
-func (e *Engine) Suppose(do func()) {
-	outer, u := e.undo, UndoLog{shortage: ForNewKeys, mode: excused}
-	u.Join(e)
-	do()
-	u.hasFailed = u.HasWrites()
-	u.End()
-	e.undo = outer
-}
-
-// IfRoom runs writes that a call can do without. Under an undo log, those that lack room are left out, and
-// it returns false.
-func (e *Engine) IfRoom(writes func()) (isWritten bool) {
-	u := e.undo
-	if u == nil {
-		writes()
-		return true
-	}
-	u.hasSkipped = false
-	u.in(optional, writes)
-	return !u.hasSkipped
-}
-
-// Excuse runs writes that an undo log lets pass, unless its shortage is that one or worse.
-func (e *Engine) Excuse(unless Shortage, writes func()) {
-	if u := e.undo; u != nil && u.shortage < unless {
-		u.in(excused, writes)
-	} else {
-		writes()
-	}
-}
-
-func (u *UndoLog) in(m mode, writes func()) {
-	outer := u.mode
-	u.mode = m
-	writes()
-	u.mode = outer
-}
-
-// Afterwards runs what must not happen if the last change is undone, such as a line in the log: at once, or
+// OnCommit runs what must not happen if the last change is undone, such as a line in the log: at once, or
 // when the change is kept.
-func (e *Engine) Afterwards(do func()) {
+func (e *Engine) OnCommit(do func()) {
 	if e.undo == nil {
 		do()
 	} else {
-		e.undo.afterwards = append(e.undo.afterwards, do)
+		e.undo.onCommit = append(e.undo.onCommit, do)
 	}
 }

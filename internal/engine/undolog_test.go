@@ -105,7 +105,7 @@ func TestUndoLogIsAllOrNothing(t *testing.T) {
 			undo.Begin(shortage)
 			undo.Join(guarded)
 			writeAll(guarded)
-			guarded.Afterwards(func() { isTold = true })
+			guarded.OnCommit(func() { isTold = true })
 			if sink.told != told || isTold {
 				t.Fatalf("step %d: a change was told while the undo log was open", step)
 			}

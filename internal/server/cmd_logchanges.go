@@ -45,7 +45,7 @@ func (h handler) loggingDeletions(command string) handler {
 			if _, exists := s.shards.EngineOf(key).Value(key); exists {
 				user, address := c.conn.Who()
 				line := fmt.Sprintf("%s %q in database %d by %q from %s: removed all assignments of that caller", command, name, key.DB, user, address)
-				s.shards.EngineOf(key).Afterwards(func() { s.log.Notice("%s", line) })
+				s.shards.EngineOf(key).OnCommit(func() { s.log.Notice("%s", line) })
 			}
 		}
 		remove(s, c, w)

@@ -22,7 +22,7 @@ type Env struct {
 func (env *Env) notify(class byte, event string, key engine.Key) {
 	if env.Events.Wants(class) {
 		db, name := key.DB, bytes.Clone(key.Bytes)
-		env.Shards.EngineOf(key).Afterwards(func() { env.Events.Notify(class, event, db, name) })
+		env.Shards.EngineOf(key).OnCommit(func() { env.Events.Notify(class, event, db, name) })
 	}
 }
 

@@ -33,7 +33,7 @@ func (s *Service) Assign(call Call, out *resp.Writer) error {
 	}
 	commit := func() { _, err = ed.commit("CL.ASSIGN") }
 	if argv.Is(call.Args[2], "BLOCK") {
-		ed.engine.Excuse(engine.ForBlocks, commit)
+		ed.engine.Treat(engine.Urgent, commit)
 	} else {
 		commit()
 	}

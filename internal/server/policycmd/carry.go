@@ -180,7 +180,7 @@ func (m *mover) cut(c *change, at int64) {
 
 // write runs writes that need no room on a full server, since they replace a key, and that the AOF must not skip.
 func (m *mover) write(writes func()) {
-	m.engine.SkipNothing(func() { m.engine.Excuse(engine.Never, writes) })
+	m.engine.Treat(engine.Excused|engine.Durable, writes)
 }
 
 // book raises the limit's own counter to what is left of tokens that were used at that time.
@@ -189,7 +189,7 @@ func (m *mover) book(c *change, used, at int64) {
 	own, _, _ := m.engine.Standing(&r.Key, &r.Limit) // a value of another type fails the next call
 	if further := used - usedOf(own); further > 0 {
 		m.engine.NoteKey(&r.Key)
-		m.engine.Uncounted(func() { debit(m.engine, &r, further, time.Duration(m.Now-at), new(gcra.Decision)) })
+		m.engine.Treat(engine.Uncounted, func() { debit(m.engine, &r, further, time.Duration(m.Now-at), new(gcra.Decision)) })
 	}
 }
 

@@ -228,7 +228,7 @@ func (v *verdict) ban(c *Check, l *chosen) {
 		if end <= p.banEnd {
 			return
 		}
-		if e.IfRoom(func() { e.StoreLeveled(p.banKey, end, levelOfBan(length)) }) {
+		if e.Treat(engine.Optional, func() { e.StoreLeveled(p.banKey, end, levelOfBan(length)) }) {
 			p.banEnd, v.retryMillis = end, max(v.retryMillis, length.Milliseconds())
 			return
 		}

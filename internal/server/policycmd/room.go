@@ -38,12 +38,12 @@ func findRoom(checks []*Check) bool {
 func (c *Check) write(i int, change func()) {
 	if !c.limits[i].Shadow {
 		change()
-	} else if !c.engine.IfRoom(change) {
+	} else if !c.engine.Treat(engine.Optional, change) {
 		c.decisions[i].Write = gcra.Keep
 	}
 }
 
 // logAfterwards writes a line to the log, unless the change that it tells of is undone.
 func logAfterwards(e *engine.Engine, log func(format string, args ...any), line string) {
-	e.Afterwards(func() { log("%s", line) })
+	e.OnCommit(func() { log("%s", line) })
 }

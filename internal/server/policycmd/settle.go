@@ -77,7 +77,7 @@ func (s *Service) correctHold(w *worker, c *Check, h *limitstate.Hold, atNanos, 
 	default:
 		quantity, age = max(quantity, -h.Refundable(&req.Limit, atNanos, now)), time.Duration(max(0, now-h.BookedAt(&req.Limit, atNanos)))
 	}
-	c.engine.IfRoom(func() { debit(c.engine, req, quantity, age, d) }) // only a shadow limit can need any
+	c.engine.Treat(engine.Optional, func() { debit(c.engine, req, quantity, age, d) }) // only a shadow limit can need any
 }
 
 // counterOf returns the counter of a hold, and where to put a decision on it: the triple's own if that
@@ -158,7 +158,7 @@ func (s *Service) closeOther(head *record, key engine.Key) {
 		s.closeRecord(key)
 		return
 	}
-	s.shards.EngineOf(head.key).Afterwards(func() {
+	s.shards.EngineOf(head.key).OnCommit(func() {
 		s.closing.Lock()
 		defer s.closing.Unlock()
 		s.unclosed = append(s.unclosed, key)

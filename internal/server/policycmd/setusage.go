@@ -41,7 +41,7 @@ func (s *Service) setUsage(call Call, out *resp.Writer) error {
 	}
 	m, key := s.newMover(w, c.file, &c.key, call.Args[1], as), s.counterKey(&c.key, l.KeySuffix)
 	before, _, _ := e.Standing(&key, &l.Arguments)
-	e.SkipNothing(func() {
+	e.Treat(engine.Durable, func() {
 		for _, sibling := range w.keysOf(&key, true) {
 			e.Delete(engine.Key{DB: key.DB, Hash: key.Hash, Bytes: sibling})
 		}

@@ -143,7 +143,7 @@ func (s *Service) book(w *worker, r *Request, v *verdict) error {
 			return
 		}
 		s.dropResetHolds(r)
-		w.shard.Engine().Excuse(engine.Never, carryOut)
+		w.shard.Engine().Treat(engine.Excused, carryOut)
 	})
 	return err
 }
@@ -153,7 +153,7 @@ func (s *Service) skipNothing(records []record, do func()) {
 		do()
 		return
 	}
-	s.shards.EngineOf(records[0].key).SkipNothing(func() { s.skipNothing(records[1:], do) })
+	s.shards.EngineOf(records[0].key).Treat(engine.Durable, func() { s.skipNothing(records[1:], do) })
 }
 
 // levelOfTicket returns that of the most spent limit among the decisions. With isUncharged, they lack the

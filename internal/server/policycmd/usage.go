@@ -18,7 +18,7 @@ func (s *Service) Usage(call Call, out *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	e.Suppose(func() {
+	e.Treat(engine.Supposed, func() {
 		changes := e.ChangeCount()
 		for i := 0; err == nil && i < len(parts); i++ {
 			as, err = s.catchUpPolicy(w, parts[i], as)
