@@ -64,7 +64,7 @@ func (l *loop) executeOnShards(b *batch) {
 		if i != l.index {
 			l.tally.Borrowed += uint64(len(b.byShard[i]))
 			if l.room.isTight { // beginBatch has made room in the loop's own
-				s.makeRoom(s.loops[i], l.now)
+				s.maxmemory.MakeRoom(s.partitions[i], l.now)
 			}
 		}
 		l.executeOn(i, b)
@@ -76,7 +76,7 @@ func (l *loop) executeOnShards(b *batch) {
 
 // executeOn executes a batch's calls on one shard, which the loop has locked.
 func (l *loop) executeOn(index int, b *batch) {
-	on := l.server.shards.At(index)
+	on := l.server.partitions[index]
 	e := on.Engine()
 	e.Advance(l.now)
 	defer e.SwapPreload(e.SwapPreload(&b.preload))
@@ -102,7 +102,7 @@ func (l *loop) executeOn(index int, b *batch) {
 		}
 	}
 	b.position.Include(on.HandOver(l.now))
-	l.server.loops[index].publishShard(l.now)
+	on.Publish(l.now)
 }
 
 // preload has the memory of some calls on one shard fetched at once.
@@ -179,7 +179,7 @@ func (l *loop) apply(c *call, e *engine.Engine, version int, dst []byte) []byte 
 	if err == nil && c.command.decide != nil {
 		decision := &l.decision
 		err = c.command.decide(e, &c.key, &c.limit, c.quantity, decision)
-		if mayBeUndone && !l.endUndoLog() {
+		if mayBeUndone && !l.room.undo.End() {
 			err = fullError(c.command)
 		}
 		if err == nil {
@@ -193,7 +193,7 @@ func (l *loop) apply(c *call, e *engine.Engine, version int, dst []byte) []byte 
 		w.Error(c.command.errorText(err))
 	} else {
 		c.command.keyed(l.server, c, w)
-		if mayBeUndone && !l.endUndoLog() {
+		if mayBeUndone && !l.room.undo.End() {
 			w.Buf = w.Buf[:len(dst)]
 			w.Error(fullError(c.command).Error())
 		}

@@ -36,17 +36,16 @@ type routing struct {
 // its own script computes. Those connections get an execution of their own, and the interrupted one then continues as if
 // nothing had happened: see busyPass.
 type execution struct {
-	now            int64            // the store's clock at the start of the pass, Unix ns; it stands still for a script
-	client         *conn            // whose turn it is, or whose script is running; nil: nobody's, as for the calls of a batch
-	refusing       bool             // in a busyPass, where no shard may be used
-	interrupted    *conn            // in a busyPass: the client of the execution that it has put aside
-	isJudgedWhole  bool             // the command is of a transaction or a script, for all of which room is judged at once
-	hasChanged     bool             // the command, transaction or script has made a change: see call_changes.go
-	unweighedBytes int              // that scripts may have added since the last look at the memory in use: see fillsMemory
-	asked          bool             // ASKING came before the command, or the one that runs the script
-	looks          *cluster.Request // the command is on a slot that moves, so it depends on the keys that are here; nil: it does not
-	holds          []bool           // the shards that the loop holds for the current step; nil: there is no step
-	lastHolds      []bool           // of the previous step, whose memory the next one uses
+	now           int64            // the store's clock at the start of the pass, Unix ns; it stands still for a script
+	client        *conn            // whose turn it is, or whose script is running; nil: nobody's, as for the calls of a batch
+	refusing      bool             // in a busyPass, where no shard may be used
+	interrupted   *conn            // in a busyPass: the client of the execution that it has put aside
+	isJudgedWhole bool             // the command is of a transaction or a script, for all of which room is judged at once
+	hasChanged    bool             // the command, transaction or script has made a change: see call_changes.go
+	asked         bool             // ASKING came before the command, or the one that runs the script
+	looks         *cluster.Request // the command is on a slot that moves, so it depends on the keys that are here; nil: it does not
+	holds         []bool           // the shards that the loop holds for the current step; nil: there is no step
+	lastHolds     []bool           // of the previous step, whose memory the next one uses
 
 	words     [][]byte      // of the command being parsed
 	ownWords  bool          // the current command's words are a copy, which stays valid

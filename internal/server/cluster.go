@@ -80,5 +80,5 @@ func (s *Server) dialMaster(ctx context.Context, address string) (net.Conn, erro
 }
 
 func (s *Server) hasKeys() bool {
-	return slices.ContainsFunc(s.stats.Loops, (*stats.Published).HasKeys)
+	return slices.ContainsFunc(s.stats.Shards, (*stats.Shard).HasKeys)
 }

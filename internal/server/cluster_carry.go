@@ -185,7 +185,7 @@ func (s *Server) takeIn(cargo *consensus.Cargo) error {
 		if s.pausesForReplica() { // the replica may take over with what there was before
 			return errYields
 		}
-		if s.shortage(s.config()) != engine.NoShortage {
+		if s.maxmemory.Shortage() != engine.NoShortage {
 			return errOOM
 		}
 		if !each.Value.IsTAT() || each.Value.TATNanos > e.Now() {

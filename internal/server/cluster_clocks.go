@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/server/clock"
+	"github.com/cellserver/cellserver/internal/server/partition"
 )
 
 // This file keeps one machine's clock from changing a cluster's limits, and logs a difference.
@@ -43,7 +44,7 @@ func (s *Server) hearTime(nanos int64, clocks int) {
 // rewindEmptyMaster gives the shards, files and replicas of a master without keys an earlier time. The
 // caller has all shards.
 func (s *Server) rewindEmptyMaster() (done bool) {
-	if s.isReplica() || slices.ContainsFunc(s.loops, func(l *loop) bool { return hasEntries(l.shard.Engine()) }) {
+	if s.isReplica() || slices.ContainsFunc(s.partitions, (*partition.Partition).HasEntries) {
 		return false
 	}
 	s.shards.Rewind(s.clock.Now())
@@ -91,6 +92,7 @@ func (l *loop) restartTimers() {
 		b.parkedNs = min(b.parkedNs, l.now)
 	}
 	l.published.RestartTimers()
+	l.shard.Figures.RestartTimers()
 }
 
 // watchClock logs each change in the difference to the machine's clock, until the loops have ended.

@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/consensus"
 	"github.com/cellserver/cellserver/internal/server/lifecycle"
+	"github.com/cellserver/cellserver/internal/server/maxmemory"
 	"github.com/cellserver/cellserver/internal/server/peer"
 	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/internal/shard"
@@ -98,7 +99,7 @@ func newShards(c *Config) *shard.Set {
 	if c.PolicyFile != "" {
 		set = set.ForPolicies()
 	}
-	set.KeepLongLimits(keepsLongLimits(c))
+	set.KeepLongLimits(maxmemory.KeepsLongLimits(c))
 	return set
 }
 

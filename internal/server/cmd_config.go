@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/server/argv"
 	"github.com/cellserver/cellserver/internal/server/durability"
+	"github.com/cellserver/cellserver/internal/server/maxmemory"
 	"github.com/cellserver/cellserver/internal/server/peer"
 	"github.com/cellserver/cellserver/internal/server/process"
 	"github.com/cellserver/cellserver/internal/server/storage"
@@ -165,8 +166,8 @@ func configSet(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		return strings.HasPrefix(strings.ToLower(p.Name), "notify-") || strings.EqualFold(p.Name, "log-refusals")
 	}) {
 		l.exclusively(l.server.shards.All(), func() {
-			for _, each := range l.server.loops {
-				l.server.hookEvents(each)
+			for _, index := range l.server.shards.All() {
+				l.server.hookEvents(index)
 			}
 		})
 	}
@@ -174,7 +175,7 @@ func configSet(l *loop, c *conn, args [][]byte, w *resp.Writer) {
 		l.exclusively(l.server.shards.All(), l.server.store.ApplySkipping)
 	}
 	if evictionDirectives.concerns(pairs) != "" {
-		l.exclusively(l.server.shards.All(), func() { l.server.shards.KeepLongLimits(keepsLongLimits(l.server.config())) })
+		l.exclusively(l.server.shards.All(), func() { l.server.shards.KeepLongLimits(maxmemory.KeepsLongLimits(l.server.config())) })
 	}
 	c.warnOfLocalChange("CONFIG SET")
 	w.OK()

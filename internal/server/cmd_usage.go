@@ -17,7 +17,7 @@ func (h handler) readingTickets() handler {
 
 // hasManyTickets reports whether an identity may have thousands of open tickets. It needs no shard.
 func (s *Server) hasManyTickets(id []byte) bool {
-	return s.loops[s.shards.OfKey(id)].published.LargeCallers().Has(policycmd.CallerHash(id))
+	return s.partitions[s.shards.OfKey(id)].Figures.LargeCallers().Has(policycmd.CallerHash(id))
 }
 
 // runUsageInSteps is runLocal for such a call.

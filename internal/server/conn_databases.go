@@ -45,7 +45,7 @@ func (s *Server) showsDatabase(db int) bool {
 }
 
 func (s *Server) hasKeysIn(db int) bool {
-	return slices.ContainsFunc(s.stats.Loops, func(p *stats.Published) bool { return p.HasKeysIn(db) })
+	return slices.ContainsFunc(s.stats.Shards, func(shard *stats.Shard) bool { return shard.HasKeysIn(db) })
 }
 
 // checkOtherDatabases returns an error if a second master would put keys out of reach.

@@ -28,7 +28,7 @@ func (s *Server) durabilityState() durability.State {
 	view := s.view.Load()
 	return durability.State{
 		IsMaster:   !s.isReplica() && (view == nil || view.Census.Own > 0),
-		HasBudgets: s.policies.HasCalendarLimits() || slices.ContainsFunc(s.stats.Loops, (*stats.Published).HasAssignments),
+		HasBudgets: s.policies.HasCalendarLimits() || slices.ContainsFunc(s.stats.Shards, (*stats.Shard).HasAssignments),
 		HasAOF:     s.store.AOF() != nil,
 	}
 }

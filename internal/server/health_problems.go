@@ -24,7 +24,7 @@ import (
 func (s *Server) keepWatchingHealth() {
 	s.health.Run(func(working, resting time.Duration) bool {
 		s.policies.Drift.Expire()
-		s.watchKeptMemory()
+		s.maxmemory.WatchKept()
 		return s.standBy(working, resting)
 	})
 }
@@ -150,4 +150,22 @@ func (s *Server) hearReplicaProfile(from *replica, profile string) (own string) 
 		s.policies.Drift.Hear(name, s.health.Hear(name, profile))
 	}
 	return s.health.ProfileForReplica()
+}
+
+// memoryProblemKind returns that of the server's problem with its memory, or "".
+func (s *Server) memoryProblemKind(t *stats.Totals) string {
+	kept, most := s.maxmemory.Kept(), s.config().MaxMemoryBytes
+	switch {
+	case kept.IsFull:
+		return "memory_full"
+	case problem.IsNearKeptCap(kept.Bytes, kept.CapBytes):
+		return "memory"
+	case kept.CapBytes > 0: // the rest is short keys, which make room for each other
+		return ""
+	case most == 0 || float64(s.maxmemory.UsedBytes()) <= problem.NearlyFull*float64(most):
+		return ""
+	case t.Engine.Evicted > 0:
+		return "eviction"
+	}
+	return "memory"
 }

@@ -6,8 +6,8 @@ import (
 
 	"github.com/cellserver/cellserver/cluster"
 	"github.com/cellserver/cellserver/internal/netio"
-	"github.com/cellserver/cellserver/internal/server/notify"
 	"github.com/cellserver/cellserver/internal/server/observe"
+	"github.com/cellserver/cellserver/internal/server/partition"
 	"github.com/cellserver/cellserver/internal/server/stats"
 	"github.com/cellserver/cellserver/internal/server/watchdog"
 	"github.com/cellserver/cellserver/internal/shard"
@@ -26,7 +26,7 @@ type loop struct {
 
 	server  *Server
 	index   int
-	shard   *shard.Shard
+	shard   *partition.Partition // it does the periodic work on this one
 	inbox   shard.Inbox[*loop]
 	stepped shard.Position // after the last step, for the batch that is being filled
 	woken   atomic.Bool
@@ -68,9 +68,8 @@ type feeding struct {
 	monitored    bool // there are monitors, on any loop
 	monitors     connSet
 	monitorCount atomic.Int64
-	feed         []byte             // the lines for monitors since the last batch
-	undelivered  atomic.Int64       // bytes of messages that are on their way to the loop
-	events       notify.ShardEvents // hooks for events on the shard; whoever has the shard may change them: see package notify
+	feed         []byte       // the lines for monitors since the last batch
+	undelivered  atomic.Int64 // bytes of messages that are on their way to the loop
 }
 
 // leading is a loop's state for replicas that follow the server: see repl_feed.go, repl_confirm.go and shutdown_parting.go.

@@ -71,7 +71,7 @@ func (l *loop) takeShards(shards []int, step func()) {
 		set.LogTogether(shards, l.now)
 		for _, i := range shards {
 			set.At(i).HandOver(l.now)
-			l.server.loops[i].publishShard(l.now)
+			l.server.partitions[i].Publish(l.now)
 		}
 	})
 	l.holds, l.lastHolds = nil, l.holds
@@ -95,7 +95,7 @@ func (l *loop) advanceHeld() {
 func (l *loop) hold(shards []int, step func()) {
 	set := l.server.shards
 	if len(shards) == set.Count() {
-		set.Exclusively(l.shard, shards, l.pause, step)
+		set.Exclusively(l.shard.Shard, shards, l.pause, step)
 		return
 	}
 	for i, wanted := range l.holds { // in ascending order
@@ -113,6 +113,6 @@ func (l *loop) hold(shards []int, step func()) {
 func (l *loop) withOwnShard(work func()) {
 	l.shard.Lock()
 	work()
-	l.publishShard(l.now)
+	l.shard.Publish(l.now)
 	l.shard.Unlock()
 }

@@ -1,11 +1,11 @@
 package server
 
 import (
+	"sync/atomic"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/server/clock"
-	"github.com/cellserver/cellserver/internal/server/observe"
+	"github.com/cellserver/cellserver/internal/server/partition"
 )
 
 // This file lets an idle server sleep.
@@ -47,59 +47,31 @@ func (s *Server) tendShards() {
 	resting := restTick
 	for s.standBy(clock.Tick, resting) {
 		resting = clock.RestMost
-		for _, l := range s.loops {
-			if hasKeys := s.tend(l); hasKeys {
+		for i, p := range s.partitions {
+			if hasKeys := s.tend(p, &s.loops[i].rests); hasKeys {
 				resting = restTick
 			}
 		}
 	}
 }
 
-// tend does the work that a loop does itself in loop.sweep when it is not resting. It reports whether the shard may have keys,
-// which will expire at some point.
-func (s *Server) tend(l *loop) (hasKeys bool) {
+// tend sweeps a shard for as long as there is work and its loop rests. It reports whether the shard may have keys, which will
+// expire at some point.
+func (s *Server) tend(p *partition.Partition, rests *atomic.Bool) (hasKeys bool) {
 	for more := true; more; {
-		if !l.rests.Load() || !l.shard.Borrow() {
+		if !rests.Load() || !p.Borrow() {
 			return true
 		}
-		l.shard.Lock()
+		p.Lock()
 		now := s.clock.Now()
-		l.shard.CountChanges()
-		l.events.PublishRefusals(now)
-		more = s.sweepResting(l, now)
-		l.shard.HandOver(now) // with the keys that were reclaimed, for this may be the last turn for a while
-		l.publishShard(now)
-		hasKeys = hasEntries(l.shard.Engine())
-		l.shard.Unlock()
-		l.shard.GiveBack() // after each turn: the loop may be waiting for it
+		more = s.sweep(p, now, true)
+		p.HandOver(now) // with the keys that were reclaimed, for this may be the last turn for a while
+		p.Publish(now)
+		hasKeys = p.HasEntries()
+		p.Unlock()
+		p.GiveBack() // after each turn: the loop may be waiting for it
 	}
 	return hasKeys
-}
-
-// sweepResting reclaims dead entries of a shard that the caller has borrowed, and makes room in it. It reports whether there is
-// more to do at once.
-func (s *Server) sweepResting(l *loop, now int64) (more bool) {
-	if s.keepsDead() {
-		return false
-	}
-	started := s.clock.Uptime()
-	l.shard.Engine().Advance(now)
-	more = l.shard.Engine().Sweep(true)
-	spent := s.clock.Uptime() - started
-	l.published.Use(func(r *observe.Record) { r.Sweep(spent, more) })
-	s.noteEvent(observe.EventExpireCycle, spent)
-	freesMore := s.makeRoom(l, now)
-	return more || freesMore
-}
-
-// hasEntries reports whether any database has entries, including dead ones.
-func hasEntries(e *engine.Engine) bool {
-	for db := range engine.Databases {
-		if e.Len(db) > 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // standBy waits for the first duration if any loop has work, and for the second, which may be long, if all loops rest. It

@@ -5,6 +5,8 @@ import (
 
 	"github.com/cellserver/cellserver/internal/netio"
 	"github.com/cellserver/cellserver/internal/server/clock"
+	"github.com/cellserver/cellserver/internal/server/observe"
+	"github.com/cellserver/cellserver/internal/server/partition"
 	"github.com/cellserver/cellserver/internal/server/process"
 	"github.com/cellserver/cellserver/internal/sys/invariants"
 )
@@ -23,7 +25,7 @@ func (l *loop) run() {
 				l.server.bustle.goesOn()
 			}
 			l.lookAtDisk() // the last look may be as long ago as the loop has rested
-			l.server.weighOthers(l.server.memory.Look(process.AllocatedBytes()).Startup)
+			l.server.maxmemory.WeighOthers(l.server.memory.Look(process.AllocatedBytes()).Startup)
 			l.server.fitHeap()
 			l.server.memory.PaceCollector(l.server.bounds.Load().Allowed)
 			l.surveyClients()
@@ -62,23 +64,29 @@ func (l *loop) sweep() (more bool) {
 	}
 	l.sweepNs = l.now
 	l.lookAtDisk()
-	l.withOwnShard(func() { more = l.sweepShard() })
+	l.withOwnShard(func() {
+		l.shard.HandOver(l.now)
+		more = l.server.sweep(l.shard, l.now, l.idle())
+	})
 	l.publish()
 	return more
 }
 
-func (l *loop) sweepShard() (more bool) {
-	l.shard.HandOver(l.now)
-	l.shard.CountChanges()
-	l.events.PublishRefusals(l.now)
-	if l.server.keepsDead() {
+// sweep does the periodic work on a shard that the caller has: it reclaims dead entries, and makes room. It reports whether
+// there is more to do at once.
+func (s *Server) sweep(p *partition.Partition, now int64, isIdle bool) (more bool) {
+	p.CountChanges()
+	p.Events.PublishRefusals(now)
+	if s.keepsDead() {
 		return false
 	}
-	started := l.server.clock.Uptime()
-	l.shard.Engine().Advance(l.now)
-	more = l.shard.Engine().Sweep(l.idle())
-	l.bookSweep(l.server.clock.Uptime()-started, more)
-	return l.server.makeRoom(l, l.now) || more
+	started := s.clock.Uptime()
+	p.Engine().Advance(now)
+	more = p.Engine().Sweep(isIdle)
+	spent := s.clock.Uptime() - started
+	p.Figures.CountSweep(spent, more)
+	s.noteEvent(observe.EventExpireCycle, spent)
+	return s.maxmemory.MakeRoom(p, now) || more
 }
 
 // idle reports whether the loop's connections have been quiet lately.

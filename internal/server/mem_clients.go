@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/server/maxmemory"
 	"github.com/cellserver/cellserver/internal/server/observe"
 )
 
@@ -47,10 +48,10 @@ func (s *Server) unsentLimit() int64 {
 // room for buffers, so both together could otherwise outgrow a container.
 func (s *Server) fitBesideKept(bound int64) int64 {
 	c := s.config()
-	if !keepsLongLimits(c) || c.MaxMemoryBytes == 0 {
+	if !maxmemory.KeepsLongLimits(c) || c.MaxMemoryBytes == 0 {
 		return bound
 	}
-	return min(bound, max(bound/2, c.MaxMemoryBytes-s.keptMemory()))
+	return min(bound, max(bound/2, c.MaxMemoryBytes-s.maxmemory.KeptBytes()))
 }
 
 // clientsExceedLimit reports whether all clients together use more memory than they may.

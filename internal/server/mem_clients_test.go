@@ -88,7 +88,7 @@ func TestClientsGetWhatKeptKeysLeave(t *testing.T) {
 		serveLoaded(t, s)
 		c := dial(t, s)
 		leaveRoom(t, s, c)
-		c.expect(fmt.Sprintf("CONFIG SET maxmemory-policy %s maxmemory-clients %s maxmemory %d", row.policy, row.clients, s.keptMemory()+row.free), "OK")
+		c.expect(fmt.Sprintf("CONFIG SET maxmemory-policy %s maxmemory-clients %s maxmemory %d", row.policy, row.clients, s.maxmemory.KeptBytes()+row.free), "OK")
 		isNear := func(got, want int64) bool { return max(got-want, want-got) < mib/8 }
 		if limit, unsent := s.clientsLimit(), s.unsentLimit(); !isNear(limit, row.limit) || !isNear(unsent, row.unsent) {
 			t.Errorf("%+v: clients may take %d bytes, and leave %d unread", row, limit, unsent)

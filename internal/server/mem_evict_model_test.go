@@ -11,6 +11,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/engine/enginetest"
+	"github.com/cellserver/cellserver/internal/server/maxmemory"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
@@ -67,9 +68,9 @@ func newEvictionModel(t *testing.T, policy string, seed uint64) *evictionModel {
 	m.watcher, _ = m.join()
 	m.shard.Engine().Attach(m)
 	bounded := m.server.config().Clone()
-	bounded.MaxMemoryBytes, bounded.MaxMemoryPolicy = m.server.usedMemory()+roomForModel, policy
+	bounded.MaxMemoryBytes, bounded.MaxMemoryPolicy = m.server.maxmemory.UsedBytes()+roomForModel, policy
 	m.server.settings.Store(bounded)
-	m.shard.Engine().KeepLongLimits(keepsLongLimits(bounded))
+	m.shard.Engine().KeepLongLimits(maxmemory.KeepsLongLimits(bounded))
 	return m
 }
 

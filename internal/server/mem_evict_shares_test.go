@@ -233,8 +233,8 @@ type limitHolding struct {
 
 // weigh drops the evicted keys from the cohorts, and returns the holdings in bytes.
 func (r *sharesRun) weigh() (all holding, classes [len(classShares)]classHolding) {
-	r.s.maxmemory.warmUp.end() // a server that has started nearly full would wait for more keys before it evicts
-	r.finishEviction()
+	r.s.maxmemory.EndWarmUp() // a server that has started nearly full would wait for more keys before it evicts
+	r.awaitBound()
 	r.s.shards.ExclusivelyAll(waitForShard, func() {
 		for _, c := range r.cohorts {
 			limit, before := sharedLimits[c.limit], len(c.keys)

@@ -22,7 +22,7 @@ func startBesideBudgets(t *testing.T, policy string, shards int, room, percent i
 	r = startFloodRun(t, policyFileWith(t, policies, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, policy }))
 	r.setRoom(room)
 	most := r.s.config().MaxMemoryBytes
-	for ; r.s.usedMemory()-r.s.clientMemory() < most*percent/100; budgets += 50 {
+	for ; r.s.maxmemory.UsedBytes()-r.s.clientMemory() < most*percent/100; budgets += 50 {
 		repeatCalls(t, r.c, budgets, budgets+50, "CL.CHECK #"+strings.Repeat("c", 100)+" tokens 500000")
 	}
 	return r, budgets
@@ -65,7 +65,7 @@ func TestLockedOutCallersStayLockedOut(t *testing.T) {
 					repeatCalls(t, r.c, round*pause, round*pause+pause, slices.Repeat([]string{"CL.CHECK f# login 1"}, tries)...)
 					greedy.run("DISCARD")
 					allowed += callers - r.countReplies("CL.CHECK locked# login 1", callers, "[1 ")
-					if used := r.s.usedMemory(); used > most+most/waitShare {
+					if used := r.s.maxmemory.UsedBytes(); used > mostWhileWaiting(most) {
 						t.Fatalf("%d of %d bytes are in use", used, most)
 					}
 				}
@@ -83,7 +83,7 @@ func TestShortLimitOutlastsAFloodOnAnother(t *testing.T) {
 	for _, shards := range []int{4, 1}[:testenv.Sizes(1, 2, 2)] {
 		r, budgets := startBesideBudgets(t, config.VolatileShort, shards, 2<<20, 92)
 		most, callers := r.s.config().MaxMemoryBytes, 0
-		for free := most - r.s.usedMemory(); r.s.evictableMemory(r.s.config()) < free*3/10; callers += 10 {
+		for free := most - r.s.maxmemory.UsedBytes(); r.s.maxmemory.UsedBytes()-r.s.clientMemory()-r.s.maxmemory.KeptBytes() < free*3/10; callers += 10 {
 			repeatCalls(t, r.c, callers, callers+10, "CL.CHECK locked# login 5")
 		}
 		for names := 0; names < int(most/300); names += 50 {
@@ -97,34 +97,6 @@ func TestShortLimitOutlastsAFloodOnAnother(t *testing.T) {
 		if left := strings.Count(r.c.run("KEYS *:tokens:*"), "cl:{"); left != budgets {
 			t.Errorf("%d shards: %d of %d budgets are left", shards, left, budgets)
 		}
-	}
-}
-
-// TestEvictionRestsAtTheShortKeysShare: the server stays far over maxmemory, since its long keys do not fit.
-func TestEvictionRestsAtTheShortKeysShare(t *testing.T) {
-	s := newStage(t)
-	c, _ := s.join()
-	const longKeys = 5000
-	for n := range longKeys {
-		s.ask(c, "CL.THROTTLE", fmt.Sprintf("day:%0200d", n), "0", "1", "86400")
-		s.ask(c, "CL.THROTTLE", fmt.Sprint("otp:", n), "0", "1", "900")
-	}
-	s.weighShard()
-	bounded := s.server.config().Clone()
-	bounded.MaxMemoryBytes = s.server.entryMemory() * 3 / 4
-	s.server.settings.Store(bounded)
-	s.server.maxmemory.warmUp.end()
-	for steps := 0; s.evict(bounded); steps++ {
-		if steps > 1000 {
-			t.Fatal("eviction does not end")
-		}
-	}
-	short, want := s.server.evictableMemory(bounded), bounded.MaxMemoryBytes/shortShare
-	if short > want || short < want*7/8 {
-		t.Errorf("short keys take %d bytes, want about %d", short, want)
-	}
-	if long := strings.Count(s.ask(c, "KEYS", "day:*"), "day:"); long != longKeys {
-		t.Errorf("%d of %d long keys are left", long, longKeys)
 	}
 }
 

@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cellserver/cellserver/internal/config"
-	"github.com/cellserver/cellserver/internal/eviction"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
@@ -111,12 +109,12 @@ func startFloodRun(t *testing.T, configure func(*Config)) *floodRun {
 // use goes on with a server, and leaves it floodRoom.
 func (r *floodRun) use(s *Server) {
 	r.s, r.c = s, dial(r.t, s)
-	eventually(r.t, "memory is weighed", func() bool { return s.maxmemory.otherBytes.Load() > 0 })
+	eventually(r.t, "memory is weighed", func() bool { return s.maxmemory.OtherBytes() > 0 })
 	r.setRoom(floodRoom)
 }
 
 func (r *floodRun) setRoom(bytes int64) {
-	r.c.expect(fmt.Sprint("CONFIG SET maxmemory ", r.s.usedMemory()-r.s.entryMemory()+bytes), "OK")
+	r.c.expect(fmt.Sprint("CONFIG SET maxmemory ", r.s.maxmemory.UsedBytes()-r.s.maxmemory.EntryBytes()+bytes), "OK")
 }
 
 func (r *floodRun) fillLedger() {
@@ -142,31 +140,21 @@ func (r *floodRun) flood(shapes ...floodShape) {
 		}
 	}
 	r.c.expect("SELECT 0", "OK")
-	r.finishEviction()
+	r.awaitBound()
 	if allowed != 100 || r.count("evicted_keys") == before {
 		r.t.Errorf("%s: a newcomer got %d of 100 calls, and %d keys were evicted", shapes[0].name, allowed, r.count("evicted_keys")-before)
 	}
 }
 
-// finishEviction waits until the server is within maxmemory. A shard whose chosen keys were all used lately waits for
-// new keys before it evicts them. The test sends no more, so it tells such a shard that eviction cannot wait.
-func (r *floodRun) finishEviction() {
+// mostWhileWaiting returns how much a server may use while all the keys that it would evict are in use. The bound is that of
+// docs/dev/decisions/0030-eviction-by-shares.md.
+func mostWhileWaiting(maxMemory int64) int64 { return maxMemory + min(maxMemory/32, 8<<20) }
+
+// awaitBound waits until the server has got within that bound by itself.
+func (r *floodRun) awaitBound() {
 	r.t.Helper()
-	s, c := r.s, r.s.config()
-	eventually(r.t, "the server is within maxmemory", func() bool {
-		if !s.isOverLimit(c) {
-			return true
-		}
-		s.shards.ExclusivelyAll(waitForShard, func() {
-			for _, l := range s.loops {
-				if s.isOverLimit(c) && !l.evict(c) {
-					l.evictSome(c, eviction.CannotWait)
-					l.weighShard()
-				}
-			}
-		})
-		return false
-	})
+	most := mostWhileWaiting(r.s.config().MaxMemoryBytes)
+	eventually(r.t, fmt.Sprint("the server uses at most ", most, " bytes"), func() bool { return r.s.maxmemory.UsedBytes() <= most })
 }
 
 func (r *floodRun) count(name string) int {
@@ -302,7 +290,7 @@ func TestSpentKeysKeepTheirShare(t *testing.T) {
 	for name, caller := range map[string]string{"spread": "c#", "one organisation": "{org}#"} {
 		t.Run(name, func(t *testing.T) {
 			r, budgets := startFloodRun(t, floodConfig(t, 4)), 0
-			for ; r.s.entryMemory() < floodRoom*2/5; budgets += 100 {
+			for ; r.s.maxmemory.EntryBytes() < floodRoom*2/5; budgets += 100 {
 				repeatCalls(t, r.c, budgets, budgets+100, "CL.CHECK "+caller+" tokens 500000")
 			}
 			left := func() int { return strings.Count(r.c.run("KEYS *:tokens:*"), "cl:{") }
@@ -356,7 +344,7 @@ func TestLossIsReported(t *testing.T) {
 	r := startFloodRun(t, floodConfig(t, 2))
 	repeatCalls(t, r.c, 100_000, 110_000, "CL.THROTTLE shop365:login:# 4 5 900")
 	repeatCalls(t, r.c, 100_000, 120_000, "CL.THROTTLE shop365:quota:# 99 100 900 20")
-	r.finishEviction()
+	r.awaitBound()
 	keys, budgets, last := r.count("evicted_keys"), r.count("evicted_budgets"), field(r.c, "stats", "last_evicted_budget")
 	if keys == 0 || budgets != keys || last != `keys named "shop365:quota:*"` {
 		t.Errorf("%d keys and %d budgets were evicted, lately %s", keys, budgets, last)
@@ -387,7 +375,7 @@ func TestMonthlyBudgetsAtTheMonthsEnd(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(test.left, " left/", test.flood.name), func(t *testing.T) {
 			r, budgets := startFloodRun(t, floodConfig(t, 2)), 0
-			for ; r.s.entryMemory() < floodRoom*test.percent/100; budgets += 20 {
+			for ; r.s.maxmemory.EntryBytes() < floodRoom*test.percent/100; budgets += 20 {
 				repeatCalls(t, r.c, budgets, budgets+20, "CL.CHECK c# tokens 200000")
 			}
 			setTime(r.s, time.Date(2026, time.February, 1, 0, 0, 0, 0, time.UTC).Add(-test.left))
@@ -397,41 +385,6 @@ func TestMonthlyBudgetsAtTheMonthsEnd(t *testing.T) {
 				t.Errorf("%d of %d budgets are left", n, budgets)
 			}
 		})
-	}
-}
-
-// TestFullStartSparesCallersWhoKeepCalling: a server that has loaded too much does not know yet who they are.
-func TestFullStartSparesCallersWhoKeepCalling(t *testing.T) {
-	for _, policy := range sharingPolicies {
-		t.Run(policy, func(t *testing.T) { testFullStart(t, policy) })
-	}
-}
-
-func testFullStart(t *testing.T, policy string) {
-	s := newStage(t)
-	s.shard.Engine().KeepLongLimits(policy == config.VolatileShort)
-	c, _ := s.join()
-	isAllowed := func(caller int) bool {
-		defer s.weighShard()
-		return strings.HasPrefix(s.ask(c, "CL.THROTTLE", fmt.Sprint("otp:", caller), "0", "1", "900"), "*5\r\n:0")
-	}
-	const loaded, callers = 10_000, 20
-	for caller := range loaded {
-		isAllowed(caller)
-	}
-	bounded := s.server.config().Clone()
-	bounded.MaxMemoryBytes, bounded.MaxMemoryPolicy = s.server.usedMemory()-s.server.entryMemory()/5, policy
-	s.server.settings.Store(bounded)
-	for n := range 2000 {
-		for caller := 0; n%10 == 0 && caller < callers; caller++ {
-			if isAllowed(caller) {
-				t.Fatalf("caller %d was freed after %d new keys", caller, n)
-			}
-		}
-		isAllowed(loaded + n)
-	}
-	if evicted := s.shard.Engine().Stats().Evicted; evicted < 3000 {
-		t.Errorf("only %d keys were evicted", evicted)
 	}
 }
 
@@ -447,9 +400,9 @@ func TestCopiesFitTheMastersMemory(t *testing.T) {
 			next := handover(r, func() {
 				repeatCalls(t, r.c, 0, 12_000, "CL.CHECK #"+long+" tokens 5000")
 				repeatCalls(t, r.c, 0, 2_000, "CL.CHECK #"+long+" login 2")
-				own = max(floodRoom, r.s.entryMemory())
+				own = max(floodRoom, r.s.maxmemory.EntryBytes())
 			})
-			if copied := next.entryMemory(); copied > own*11/10 || copied < own*8/10 {
+			if copied := next.maxmemory.EntryBytes(); copied > own*11/10 || copied < own*8/10 {
 				t.Errorf("the copy takes %d bytes, and the master %d", copied, own)
 			}
 		})

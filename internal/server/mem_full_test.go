@@ -69,13 +69,13 @@ func TestFullStoreReusesRoom(t *testing.T) {
 			}
 			keys := fill(t, s, row.add)
 			eventually(t, "the other clients are gone", func() bool { return s.clients() == 1 })
-			c.expect(fmt.Sprint("CONFIG SET maxmemory ", s.usedMemory()-idleConnBytes), "OK")
+			c.expect(fmt.Sprint("CONFIG SET maxmemory ", s.maxmemory.UsedBytes()-idleConnBytes), "OK")
 			c.expect("CL.THROTTLE new 4 1 86400", errOOMReply)
 			if row.remove != "" {
 				pipeline(t, s, row.remove, 0, keys, 20)
 			}
 			setTime(s, frozenTime(t).Add(2*time.Minute))
-			eventually(t, "the memory is free", func() bool { return s.usedMemory()+idleConnBytes <= s.config().MaxMemoryBytes })
+			eventually(t, "the memory is free", func() bool { return s.maxmemory.UsedBytes()+idleConnBytes <= s.config().MaxMemoryBytes })
 			for n := keys + 1000; n < keys+1000+keys/200; n++ {
 				eventually(t, "there is room", func() bool {
 					return c.run(strings.ReplaceAll(row.add, "#", fmt.Sprintf("%07d", n))) != errOOMReply
@@ -107,7 +107,7 @@ func TestUnevictableKeysStayWithinMaxMemory(t *testing.T) {
 			pipeline(t, s, "CL.THROTTLE {a}limit:# LOG 4 86400", 0, 20, 1)
 			refused = pipeline(t, s, command, n, n+1000, 1)
 		}
-		if used := s.usedMemory(); refused == 0 || used > bound+roomForKeys/10 {
+		if used := s.maxmemory.UsedBytes(); refused == 0 || used > bound+roomForKeys/10 {
 			t.Errorf("%s: %d calls were refused, %d bytes over maxmemory", policy, refused, used-bound)
 		}
 	}

@@ -30,7 +30,7 @@ func TestOperatorHearsOfKeptKeys(t *testing.T) {
 	const largest = `limit \"month\" of policy \"api\"`
 
 	leaveRoom(t, s, c)
-	setCap(s.keptMemory() * 100 / 70)
+	setCap(s.maxmemory.KeptBytes() * 100 / 70)
 	for n := 0; s.stats.Collect().Engine.Evicted == 0; n += 5000 {
 		pipeline(t, s, "CL.CHECK mallory#"+strings.Repeat("x", 30)+" login 1", n, n+5000, 1)
 	}
@@ -39,13 +39,13 @@ func TestOperatorHearsOfKeptKeys(t *testing.T) {
 	c.expect("CONFIG SET maxmemory 0", "OK")
 	c.expect("FLUSHALL", "OK")
 	pipeline(t, s, "CL.CHECK alice# api 1", 0, 10_000, 1)
-	setCap(s.keptMemory() * 100 / 75)
+	setCap(s.maxmemory.KeptBytes() * 100 / 75)
 	expectState("", `kept_largest:\r`, `oom_calls:0\r`)
-	setCap(s.keptMemory() * 100 / 85)
+	setCap(s.maxmemory.KeptBytes() * 100 / 85)
 	expectState("memory", "kept_largest:"+largest, `kept_largest_perc:100\r`, `refuses_new_keys:0\r`)
 	eventually(t, "the warning is logged", func() bool { return strings.Contains(logged(), "Memory is nearly full") })
 
-	setCap(s.keptMemory() * 100 / 101)
+	setCap(s.maxmemory.KeptBytes() * 100 / 101)
 	for _, call := range []string{"CL.CHECK bob api 1", "CL.THROTTLE bob 1 1 86400", "SET bob 1"} {
 		if reply := c.run(call); !strings.Contains(reply, "OOM") {
 			t.Fatalf("%s: got %s, want OOM", call, reply)
@@ -60,7 +60,7 @@ func TestOperatorHearsOfKeptKeys(t *testing.T) {
 		}
 	}
 
-	setCap(s.keptMemory() * 2)
+	setCap(s.maxmemory.KeptBytes() * 2)
 	expectState("", `kept_largest:\r`, `refuses_new_keys:0\r`)
 	eventually(t, "the end is logged", func() bool { return strings.Contains(logged(), "have room again") })
 	if log := logged(); strings.Contains(log+metrics, "alice") || !strings.Contains(log, `is limit "month" of policy "api"`) {
@@ -74,7 +74,7 @@ func TestRefusalIsNoFaultOfTheCall(t *testing.T) {
 	s := startServer(t, nil)
 	c := dial(t, s)
 	c.expect("CONFIG SET maxmemory 1kb", "OK")
-	eventually(t, "the server is full", func() bool { return s.reportKept().IsFull })
+	eventually(t, "the server is full", func() bool { return s.maxmemory.Kept().IsFull })
 	for range 3 {
 		for _, call := range []string{"CL.THROTTLE k 1 1 86400", "SET k 1", "EVAL redis.call('SET','k',1) 0", "MULTI", "INCR k", "EXEC"} {
 			c.run(call)

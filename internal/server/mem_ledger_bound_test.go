@@ -23,7 +23,7 @@ func TestFloodWaitsForEviction(t *testing.T) {
 		if reply := c.do("EVAL", flood, "0", fmt.Sprint(":", n, padding), fmt.Sprint(keysOfCall)); reply != "nil" {
 			t.Fatal("the flood gets", reply)
 		}
-		peak = max(peak, s.usedMemory())
+		peak = max(peak, s.maxmemory.UsedBytes())
 	}
 	if peak > most+most/5 {
 		t.Errorf("the server has used %d%% of maxmemory, want at most 120%%", 100*peak/most)

@@ -108,7 +108,7 @@ func (w *ledgerWorld) use(master *Server) {
 // take follows a step with a flood that evicts whatever the step has left unprotected, and with calls of all kinds.
 func (w *ledgerWorld) take(step int) {
 	w.t.Logf("%s, with %d shards and %d of %d bytes used",
-		ledgerSteps[step].name, w.master.config().Shards, w.master.usedMemory(), w.master.config().MaxMemoryBytes)
+		ledgerSteps[step].name, w.master.config().Shards, w.master.maxmemory.UsedBytes(), w.master.config().MaxMemoryBytes)
 	ledgerSteps[step].take(w)
 	// A call would mark its key anew, so the flood comes first.
 	w.floodShort()
@@ -117,7 +117,7 @@ func (w *ledgerWorld) take(step int) {
 	w.ledger.Verify()
 	// Short keys get 1/32 beyond what cannot be evicted. The rest is for clients, blocks and settlements.
 	bound := w.mostBytes + w.mostBytes/32 + ledgerRoom/2
-	eventually(w.t, fmt.Sprint("at most ", bound, " bytes are used"), func() bool { return w.master.usedMemory() <= bound })
+	eventually(w.t, fmt.Sprint("at most ", bound, " bytes are used"), func() bool { return w.master.maxmemory.UsedBytes() <= bound })
 }
 
 func (w *ledgerWorld) floodShort() { w.ledger.FloodShort(ledgerKeys / 2) }
@@ -133,7 +133,7 @@ func (w *ledgerWorld) setMaxMemory(bytes int64) {
 
 // addMemory ends the refusals at once.
 func (w *ledgerWorld) addMemory() {
-	w.setMaxMemory(w.master.usedMemory()*16/15 + ledgerRoom/3)
+	w.setMaxMemory(w.master.maxmemory.UsedBytes()*16/15 + ledgerRoom/3)
 	before := w.ledger.Refused
 	if w.ledger.Open(1); w.ledger.Refused != before {
 		w.t.Fatalf("%d new callers were refused, although there is room", w.ledger.Refused-before)
@@ -187,7 +187,7 @@ func (w *ledgerWorld) visitOtherPolicy() {
 	w.admin.expect("CONFIG SET maxmemory-policy "+other, "OK")
 	w.ledger.Open(1)
 	w.ledger.Call(100)
-	w.mostBytes = max(w.mostBytes, w.master.usedMemory())
+	w.mostBytes = max(w.mostBytes, w.master.maxmemory.UsedBytes())
 	w.admin.expect("CONFIG SET maxmemory-policy "+settings.MaxMemoryPolicy, "OK")
 	w.setMaxMemory(settings.MaxMemoryBytes)
 }

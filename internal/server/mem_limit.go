@@ -5,6 +5,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/server/process"
 	"github.com/cellserver/cellserver/internal/sys/cgroup"
+	"github.com/cellserver/cellserver/internal/sys/slab"
 )
 
 // This file derives the default of maxmemory and the bounds of clients and scripts from the
@@ -59,11 +60,28 @@ func (s *Server) applyMemoryLimit(limit cgroup.MemoryLimit) {
 	next := process.WithoutDefaultMaxMemory(s.config()).Clone()
 	s.boundMemory(next, limit)
 	s.settings.Store(next)
-	if s.isOverLimit(next) {
-		s.maxmemory.warmUp.end()
+	if s.maxmemory.IsOverLimit() {
+		s.maxmemory.EndWarmUp()
 	}
 	s.fitHeap()
 	s.tell(func(*loop) {}) // wakes resting loops, which may have to evict now
+}
+
+// applyMaxMemory warns, in Redis's words, if the server already uses more than the new maxmemory. Eviction then begins at once.
+func (s *Server) applyMaxMemory(next *Config) error {
+	s.maxmemory.ResetWarmUp()
+	if used := s.maxmemory.UsedBytes(); 0 < next.MaxMemoryBytes && next.MaxMemoryBytes < used {
+		s.maxmemory.EndWarmUp()
+		s.log.Warning("WARNING: the new maxmemory value set via CONFIG SET (%d) is smaller than the current memory usage (%d). This will "+
+			"result in key eviction and/or the inability to accept new write commands depending on the maxmemory-policy.", next.MaxMemoryBytes, used)
+	}
+	return nil
+}
+
+// fitHeap tells the Go runtime how much memory it may use.
+func (s *Server) fitHeap() {
+	indexes, directories := s.maxmemory.HeapBytes()
+	s.memory.FitHeap(s.bounds.Load().Allowed, slab.InUse(), s.clientMemory()+s.standalone.relay.Stats().MemoryBytes, indexes+directories)
 }
 
 // checkRoom returns a process.FullError if loading more keys would get the server killed.

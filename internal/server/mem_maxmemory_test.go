@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/server/maxmemory"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
@@ -54,8 +55,8 @@ const roomForKeys = 2 << 20
 // left on the heap. It returns maxmemory.
 func leaveRoom(t *testing.T, s *Server, c *client) (bound int64) {
 	t.Helper()
-	eventually(t, "memory is weighed", func() bool { return s.maxmemory.otherBytes.Load() > 0 })
-	bound = s.usedMemory() + roomForKeys
+	eventually(t, "memory is weighed", func() bool { return s.maxmemory.OtherBytes() > 0 })
+	bound = s.maxmemory.UsedBytes() + roomForKeys
 	c.expect(fmt.Sprint("CONFIG SET maxmemory ", bound), "OK")
 	return bound
 }
@@ -92,7 +93,7 @@ func TestKeysAreEvicted(t *testing.T) {
 				}
 			}
 		}
-		if used := s.usedMemory(); used > bound+roomForKeys/5 {
+		if used := s.maxmemory.UsedBytes(); used > bound+roomForKeys/5 {
 			t.Errorf("%d shards: %d bytes are used", shards, used)
 		}
 		c = dial(t, s)
@@ -177,12 +178,12 @@ func TestMaxMemoryBounds(t *testing.T) {
 			}
 		}
 	}
-	if used := s.usedMemory(); refused == 0 || used > bound+roomForKeys/5 {
+	if used := s.maxmemory.UsedBytes(); refused == 0 || used > bound+roomForKeys/5 {
 		t.Errorf("%d calls were refused, and %d bytes are used", refused, used)
 	}
 }
 
-// TestScriptsStayWithinMaxMemory: a script that makes keys without end takes the server at most evictionSlackBytes beyond maxmemory. Its
+// TestScriptsStayWithinMaxMemory: a script that makes keys without end takes the server at most maxmemory.SlackBytes beyond maxmemory. Its
 // keys push out others where the policy allows that; otherwise it gets Redis's error, even if it ignores that.
 func TestScriptsStayWithinMaxMemory(t *testing.T) {
 	testenv.DefaultCases(t, "noeviction call")
@@ -198,7 +199,7 @@ func TestScriptsStayWithinMaxMemory(t *testing.T) {
 			eachShardCount(t, func(t *testing.T, shards int) {
 				s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, row.policy })
 				c := dial(t, s)
-				bound := leaveRoom(t, s, c) + evictionSlackBytes
+				bound := leaveRoom(t, s, c) + maxmemory.SlackBytes
 				again := row.want
 				if row.policy == config.NoEviction {
 					again = errOOMReply + "*" // it begins on a full server, and is undone
@@ -207,8 +208,8 @@ func TestScriptsStayWithinMaxMemory(t *testing.T) {
 					if got := c.do("EVAL", "redis.call('DEL', 'k') "+fmt.Sprintf(greedy, row.call), "0", testenv.Size("30000", "60000")); !fits(want, got) {
 						t.Errorf("%s, %s, %d shards: %s", row.policy, row.call, shards, got)
 					}
-					if used := s.entryMemory(); used < evictionSlackBytes/2 || s.usedMemory() > bound+roomForKeys/5 {
-						t.Errorf("%s, %s, %d shards: keys take %d bytes, and all %d of %d", row.policy, row.call, shards, used, s.usedMemory(), bound)
+					if used := s.maxmemory.EntryBytes(); used < maxmemory.SlackBytes/2 || s.maxmemory.UsedBytes() > bound+roomForKeys/5 {
+						t.Errorf("%s, %s, %d shards: keys take %d bytes, and all %d of %d", row.policy, row.call, shards, used, s.maxmemory.UsedBytes(), bound)
 					}
 					if row.policy != config.NoEviction {
 						// Slow machines are still evicting what the script has added beyond the slack.
@@ -234,6 +235,6 @@ func TestMaxMemoryIsTold(t *testing.T) {
 		var used int64
 		_, rest, _ := strings.Cut(c.run("INFO memory"), "used_memory:")
 		_, err := fmt.Sscan(rest, &used)
-		return err == nil && used > 0 && used == s.usedMemory()
+		return err == nil && used > 0 && used == s.maxmemory.UsedBytes()
 	})
 }

@@ -3,7 +3,6 @@ package server
 import (
 	"fmt"
 
-	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/server/masterlink"
 	"github.com/cellserver/cellserver/internal/server/process"
 	"github.com/cellserver/cellserver/internal/shard"
@@ -15,20 +14,16 @@ import (
 // makeRoomForResync is called whenever another piece of the master's keys has been loaded.
 func (s *Server) makeRoomForResync(k *masterlink.Link, loaded *shard.Load) error {
 	c, loadedBytes := s.config(), loaded.UsedBytes()
-	overMaxMemory := c.MaxMemoryBytes > 0 && s.usedMemory()+loadedBytes > c.MaxMemoryBytes
+	overMaxMemory := c.MaxMemoryBytes > 0 && s.maxmemory.UsedBytes()+loadedBytes > c.MaxMemoryBytes
 	switch {
 	case loadedBytes == 0:
-	case s.entryMemory() > 0 && (overMaxMemory || process.IsFull(s.bounds.Load().Limit)):
+	case s.maxmemory.EntryBytes() > 0 && (overMaxMemory || process.IsFull(s.bounds.Load().Limit)):
 		return s.follower.DropKeys(k, s.awaitLookAround)
-	case overMaxMemory && !c.ReplicaIgnoreMaxMemory && c.MaxMemoryPolicy != config.NoEviction:
-		evictTo := loaded.EvictTo
-		if evictsExpiringOnly(c) {
-			evictTo = loaded.EvictExpiringTo
-		}
-		evictTo(c.MaxMemoryBytes-s.usedMemory(), evictionOrder(c))
+	case overMaxMemory:
+		s.maxmemory.TrimLoad(loaded)
 	}
 	if err := s.checkRoom(); err != nil {
-		if s.entryMemory() > 0 {
+		if s.maxmemory.EntryBytes() > 0 {
 			return s.follower.DropKeys(k, s.awaitLookAround)
 		}
 		return fmt.Errorf("%w. Give this replica at least its master's memory", err)

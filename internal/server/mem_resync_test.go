@@ -44,8 +44,8 @@ func interruptResync(t *testing.T, s *Server, roomBytes int64) (fakeMaster, net.
 	m := meetReplica(t, s, listener)
 	m.send(fullResync(t, "1", resyncKeys))
 	linkIsUp(t, s)
-	eventually(t, "memory is weighed", func() bool { return s.maxmemory.otherBytes.Load() > 0 })
-	dial(t, s).expect(fmt.Sprint("CONFIG SET maxmemory ", s.usedMemory()+roomBytes), "OK")
+	eventually(t, "memory is weighed", func() bool { return s.maxmemory.OtherBytes() > 0 })
+	dial(t, s).expect(fmt.Sprint("CONFIG SET maxmemory ", s.maxmemory.UsedBytes()+roomBytes), "OK")
 	m.Close()
 	m = meetReplica(t, s, listener)
 	next := fullResync(t, "2", resyncKeys)
@@ -74,8 +74,8 @@ func TestResyncDropsKeys(t *testing.T) {
 	c := dial(t, s)
 	isUnfit := func() {
 		t.Helper()
-		if s.entryMemory() != 0 || len(s.obstacles()) == 0 || s.reportToLeader().IsCopy {
-			t.Fatalf("%d bytes of keys, obstacles %q, report %+v", s.entryMemory(), s.obstacles(), s.reportToLeader())
+		if s.maxmemory.EntryBytes() != 0 || len(s.obstacles()) == 0 || s.reportToLeader().IsCopy {
+			t.Fatalf("%d bytes of keys, obstacles %q, report %+v", s.maxmemory.EntryBytes(), s.obstacles(), s.reportToLeader())
 		}
 		for _, read := range []string{"GET 1", "CL.PROBE 1 1 1 1", "DBSIZE", "EVAL return(1) 0"} {
 			c.expect(read, "-"+errMasterDown.Error())

@@ -26,7 +26,7 @@ func startForRoom(t *testing.T) (*Server, *client) {
 		withPolicies(c)
 		c.Shards, c.EnableDebugCommand = 3, debugForLocal
 	})
-	eventually(t, "memory is weighed", func() bool { return s.maxmemory.otherBytes.Load() > 0 })
+	eventually(t, "memory is weighed", func() bool { return s.maxmemory.OtherBytes() > 0 })
 	return s, dial(t, s)
 }
 
@@ -34,12 +34,12 @@ func startForRoom(t *testing.T) (*Server, *client) {
 // beyond it.
 func causeShortage(t *testing.T, s *Server, c *client, shortage engine.Shortage) {
 	t.Helper()
-	most := s.keptMemory()
+	most := s.maxmemory.KeptBytes()
 	if shortage == engine.ForNewKeys {
 		most = most * 64 / 61
 	}
 	c.expect(fmt.Sprint("CONFIG SET maxmemory ", most), "OK")
-	if got := s.shortage(s.config()); got != shortage {
+	if got := s.maxmemory.Shortage(); got != shortage {
 		t.Fatalf("the shortage is %d, want %d", got, shortage)
 	}
 }
@@ -274,17 +274,18 @@ func TestCachedScriptsGiveWayToKeys(t *testing.T) {
 	for i := range 800 { // so that a client's buffers are a small part of all
 		c.do("SET", fmt.Sprint("long:", i), value)
 	}
-	most := s.keptMemory() * 100 / 92
+	most := s.maxmemory.KeptBytes() * 100 / 92
 	c.expect(fmt.Sprint("CONFIG SET maxmemory ", most), "OK")
 	for i := range int(most/10) / len(value) {
 		c.do("EVAL", paddedScript(i, len(value)), "0")
 	}
+	needed := func() int64 { return s.clientMemory() + s.maxmemory.OtherBytes() + s.maxmemory.EntryBytes() }
 	eventually(t, "the cache has its share", func() bool {
-		return s.maxmemory.spareBytes.Load() > most/40 && int64(s.scripts.CacheBytes()) <= most/16+1000
+		return s.maxmemory.UsedBytes()-needed() > most/40 && int64(s.scripts.CacheBytes()) <= most/16+1000
 	})
 	expectReplies(t, c, "CL.THROTTLE new WINDOW 5 MONTH => [0 5 4 -1 *]")
 
-	for i := 0; s.usedMemory()-s.maxmemory.spareBytes.Load() < most/100*98; i++ {
+	for i := 0; needed() < most/100*98; i++ {
 		c.do("SET", fmt.Sprint("short:", i), value, "EX", "60")
 		if !strings.Contains(c.run("INFO stats"), "evicted_keys:0") {
 			t.Fatalf("keys are evicted while scripts take %d bytes", s.scripts.CacheBytes())
@@ -297,7 +298,7 @@ func TestCachedScriptsGiveWayToKeys(t *testing.T) {
 // The keys of the old month are dead, but no sweep has come to them yet.
 func TestNewMonthHasRoomAtOnce(t *testing.T) {
 	s, c := startForRoom(t)
-	c.expect(fmt.Sprint("CONFIG SET maxmemory ", (s.keptMemory()+roomForKeys)*16/15), "OK")
+	c.expect(fmt.Sprint("CONFIG SET maxmemory ", (s.maxmemory.KeptBytes()+roomForKeys)*16/15), "OK")
 	now := frozenTime(t).UTC()
 	nextMonth := time.Date(now.Year(), now.Month()+2, 1, 0, 0, 0, 0, time.UTC)
 	setTime(s, nextMonth.Add(-time.Millisecond))

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cellserver/cellserver/internal/server/maxmemory"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
@@ -44,10 +45,10 @@ func TestScriptOfLongLogsStaysWithinMaxMemory(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = 3, "volatile-ttl" })
 	c := dial(t, s)
-	bound := leaveRoom(t, s, c) + 2*evictionSlackBytes
+	bound := leaveRoom(t, s, c) + 2*maxmemory.SlackBytes
 	const greedy = "for i = 1, 4000 do redis.call('CL.DEBIT', i, 'LOG', 1, 3600, 2000) end return redis.call('DBSIZE')"
 	var keys int64
-	if _, err := fmt.Sscan(c.do("EVAL", greedy, "0"), &keys); err != nil || keys*16_000 > bound-s.maxmemory.otherBytes.Load() {
+	if _, err := fmt.Sscan(c.do("EVAL", greedy, "0"), &keys); err != nil || keys*16_000 > bound-s.maxmemory.OtherBytes() {
 		t.Errorf("%d keys of 16 kB were there at the script's end, %v", keys, err)
 	}
 }

@@ -12,6 +12,23 @@ import (
 // it may be over its limit, or find its key there. So each runs under an engine.UndoLog, and gets OOM if it
 // has to be undone. A transaction or a script has one undo log, and so is never left half done.
 
+// room is how memory stands for a loop's batch.
+type room struct {
+	isTight  bool // shards are packed and keys evicted before calls add any
+	shortage engine.Shortage
+	undo     engine.UndoLog // of the command, transaction or script that is running under a shortage
+}
+
+// lookAtRoom makes room for a batch, and notes what is still lacking.
+func (l *loop) lookAtRoom() {
+	g := &l.server.maxmemory
+	l.room.shortage = engine.NoShortage
+	if l.room.isTight = g.IsTight(); l.room.isTight {
+		l.withOwnShard(func() { g.MakeRoom(l.shard, l.now) })
+		l.room.shortage = g.Shortage()
+	}
+}
+
 // mayNeedRoom reports whether a call needs an undo log. The usual calls of known callers do without.
 func (l *loop) mayNeedRoom(c *call, e *engine.Engine) bool {
 	switch {
@@ -51,14 +68,6 @@ func (l *loop) beginUndoLogOfStep() {
 	}
 }
 
-// endUndoLog reports whether the changes are kept.
-func (l *loop) endUndoLog() (fits bool) {
-	if fits = l.room.undo.End(); !fits {
-		l.server.maxmemory.refused.Add(1)
-	}
-	return fits
-}
-
 // asWhole runs the commands of a transaction or a script, and returns false if they are undone. Within
 // another such step, that one decides. Without mayBeUndone, they take the room that they need.
 func (l *loop) asWhole(mayBeUndone bool, run func()) (fits bool) {
@@ -72,7 +81,7 @@ func (l *loop) asWhole(mayBeUndone bool, run func()) (fits bool) {
 	l.isJudgedWhole = true
 	run()
 	l.isJudgedWhole = false
-	return !l.room.undo.IsOpen() || l.endUndoLog()
+	return !l.room.undo.IsOpen() || l.room.undo.End()
 }
 
 const errExecFull = "EXECABORT Transaction discarded because of: " + errOOM
@@ -87,7 +96,6 @@ func (l *loop) runIfRoom(c *conn, t *transaction, w *resp.Writer) {
 	adds := slices.ContainsFunc(t.commands, func(q queuedCommand) bool { return q.command.mayAdd || q.command.isScript() })
 	isFinal := slices.ContainsFunc(t.commands, func(q queuedCommand) bool { return !q.command.isUndoable() })
 	if adds && isFinal && l.room.shortage >= engine.ForKnownCallers {
-		l.server.maxmemory.refused.Add(1)
 		w.Error(errExecFull.Error())
 		return
 	}
@@ -103,7 +111,7 @@ func (l *loop) runIfRoom(c *conn, t *transaction, w *resp.Writer) {
 func judgeMemory(l *loop, _ *conn, cmd *operation, words [][]byte, _ way) error {
 	undo := &l.room.undo
 	if !undo.IsOpen() {
-		if cmd.Has(command.DenyOOM) && l.fillsMemory(words) {
+		if cmd.Has(command.DenyOOM) && l.server.maxmemory.FillsMemory(words) {
 			return errOOM
 		}
 		return nil
@@ -113,7 +121,7 @@ func judgeMemory(l *loop, _ *conn, cmd *operation, words [][]byte, _ way) error 
 		return errOOM
 	}
 	if isFinal {
-		l.endUndoLog()
+		undo.End()
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func startEvicting(t *testing.T, shards int) (*Server, *client) {
 	}))
 	c := dial(t, s)
 	repeatCalls(t, c, 0, 1000, "CL.CHECK customer# tokens 10000")
-	expectReplies(t, c, fmt.Sprint("CL.RESERVE running 60000 bob tokens 2000 => [0 *\nCONFIG SET maxmemory ", s.usedMemory()+1<<20, " => OK"))
+	expectReplies(t, c, fmt.Sprint("CL.RESERVE running 60000 bob tokens 2000 => [0 *\nCONFIG SET maxmemory ", s.maxmemory.UsedBytes()+1<<20, " => OK"))
 	return s, c
 }
 
@@ -66,7 +66,7 @@ func TestTicketsEvictNoBudget(t *testing.T) {
 			repeatCalls(t, c, 0, flood.calls, flood.commands...)
 			eventually(t, "the server is within maxmemory", func() bool {
 				c.run("CL.CHECK acme bulk 0")
-				return !s.isOverLimit(s.config())
+				return !s.maxmemory.IsOverLimit()
 			})
 			if info := c.run("INFO stats"); strings.Contains(info, `evicted_keys:0\r`) || !strings.Contains(info, `evicted_budgets:0\r`) {
 				t.Errorf("after the flood: %s", info)

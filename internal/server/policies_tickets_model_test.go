@@ -262,8 +262,12 @@ func (m *ticketModel) failOver(mayForget bool) {
 // leak has a caller reserve more than the memory holds, and never settle.
 func (m *ticketModel) leak() {
 	s := m.master.Server
-	open, _ := s.ticketMemory()
-	m.do("CONFIG", "SET", "maxmemory-policy", "volatile-ttl", "maxmemory", s.usedMemory()-open+1<<20)
+	var open int64
+	for _, shard := range s.stats.Shards {
+		own, _ := shard.TicketBytes()
+		open += own
+	}
+	m.do("CONFIG", "SET", "maxmemory-policy", "volatile-ttl", "maxmemory", s.maxmemory.UsedBytes()-open+1<<20)
 	call := fmt.Sprintf("CL.RESERVE %d-# 86400000", m.random.Uint32())
 	for i := range 4 {
 		call += fmt.Sprintf(" {leaky}%d %s 1", i, leakyPolicy)

@@ -239,7 +239,7 @@ func TestSettlingWithoutMemory(t *testing.T) {
 		CL.RESERVE a 60000 acme tokens 500 acme streams 1 => [0 *
 		CL.RESERVE b 60000 acme tokens 500 => [0 *
 		CONFIG SET maxmemory 1 => OK`)
-	eventually(t, "memory is weighed", func() bool { return s.shortage(s.config()) != engine.NoShortage })
+	eventually(t, "memory is weighed", func() bool { return s.maxmemory.Shortage() != engine.NoShortage })
 	expectReplies(t, c, `
 		CL.RESERVE c 60000 acme tokens 500 => -ERR OOM *
 		CL.RESERVE a 60000 acme tokens 500 acme streams 1 => [0 *

@@ -167,10 +167,11 @@ func (s *Server) offer(channel, payload string) {
 	s.publish(plainChannel, []byte(channel), []byte(payload))
 }
 
-// hookEvents puts the hooks for events on a loop's shard. The caller has the shard.
-func (s *Server) hookEvents(of *loop) {
-	s.events.HookEvents(of.shard, &of.events)
-	s.refusalLog.Hook(of.index, of.shard.Engine())
+// hookEvents puts the hooks for events on a shard. The caller has the shard.
+func (s *Server) hookEvents(index int) {
+	p := s.partitions[index]
+	s.events.HookEvents(p.Shard, &p.Events)
+	s.refusalLog.Hook(index, p.Engine())
 }
 
 func (s *Server) keepLoggingRefusals() {

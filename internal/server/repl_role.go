@@ -63,7 +63,7 @@ func (s *Server) becomeMaster() {
 		s.restartStream() // so that all others copy the keys, with their time
 	}
 	s.follower.Promote()
-	s.maxmemory.warmUp.reset()
+	s.maxmemory.ResetWarmUp()
 	s.stream.Branch(serverid.NewID()) // others that have followed the old master can go on with this one
 	s.connectStream(s.replicas.isOn.Load())
 	if s.stream.LeftOut() {
@@ -140,15 +140,15 @@ func (s *Server) inStep(k *masterlink.Link, step func(nowNanos int64)) (follows 
 			return
 		}
 		now := s.clock.Now()
-		for _, l := range s.loops {
-			s.makeRoom(l, now)
+		for _, p := range s.partitions {
+			s.maxmemory.MakeRoom(p, now)
 		}
 		s.shards.Advance(now)
 		step(now)
-		for _, l := range s.loops {
-			l.shard.HandOver(now)
-			l.shard.CountChanges()
-			l.publishShard(now)
+		for _, p := range s.partitions {
+			p.HandOver(now)
+			p.CountChanges()
+			p.Publish(now)
 		}
 	})
 	return follows

@@ -20,8 +20,10 @@ import (
 	"github.com/cellserver/cellserver/internal/server/listen"
 	"github.com/cellserver/cellserver/internal/server/logging"
 	"github.com/cellserver/cellserver/internal/server/masterlink"
+	"github.com/cellserver/cellserver/internal/server/maxmemory"
 	"github.com/cellserver/cellserver/internal/server/migrate"
 	"github.com/cellserver/cellserver/internal/server/notify"
+	"github.com/cellserver/cellserver/internal/server/partition"
 	"github.com/cellserver/cellserver/internal/server/passwords"
 	"github.com/cellserver/cellserver/internal/server/peer"
 	"github.com/cellserver/cellserver/internal/server/policycmd"
@@ -65,7 +67,8 @@ type Server struct {
 	store       *storage.Store
 	keys        keycmd.Env
 	loops       []*loop
-	shards      *shard.Set // one for each loop
+	shards      *shard.Set             // one for each loop
+	partitions  []*partition.Partition // the same shards, with the server's state for each
 	busy        busyPeriod
 	sweepingOff atomic.Bool // by DEBUG SET-ACTIVE-EXPIRE
 
@@ -80,7 +83,7 @@ type Server struct {
 
 	stats     stats.Registry
 	memory    process.MemoryWatch
-	maxmemory maxMemory
+	maxmemory maxmemory.Governor
 
 	durability    durability.Watch
 	progress      progress
@@ -148,7 +151,7 @@ func (s *Server) tellOnShard(deliver func(l *loop)) {
 func (s *Server) onShard(index int, do func(of *shard.Shard, now int64)) error {
 	done := make(chan struct{})
 	s.loops[index].post(&envelope{OnShard: true, Deliver: func(l *loop) {
-		l.withOwnShard(func() { do(l.shard, l.now) })
+		l.withOwnShard(func() { do(l.shard.Shard, l.now) })
 		close(done)
 	}})
 	select {

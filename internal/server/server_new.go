@@ -17,6 +17,7 @@ import (
 	"github.com/cellserver/cellserver/internal/server/listen"
 	"github.com/cellserver/cellserver/internal/server/logging"
 	"github.com/cellserver/cellserver/internal/server/notify"
+	"github.com/cellserver/cellserver/internal/server/partition"
 	"github.com/cellserver/cellserver/internal/server/passwords"
 	"github.com/cellserver/cellserver/internal/server/peer"
 	"github.com/cellserver/cellserver/internal/server/policycmd"
@@ -69,6 +70,11 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 	s.refusalLog = refusallog.New(config.Shards, s.config, log)
 	s.keys = keycmd.Env{Shards: s.shards, Config: s.config, Events: &s.events}
 	s.stats = stats.Registry{Config: s.config, Clock: &s.clock, Commands: s.commands.names}
+	s.partitions = partition.Of(s.shards)
+	for _, p := range s.partitions {
+		s.stats.Shards = append(s.stats.Shards, &p.Figures)
+	}
+	s.maxmemory.Options = s.governorOptions()
 	s.durability.State, s.durability.Warn = s.durabilityState, log.Warning
 	s.store = s.makeStore()
 	s.migrator = s.makeMigrator()
@@ -161,7 +167,7 @@ func (s *Server) newLoop(index int) (*loop, error) {
 		leading: leading{replicas: make(connSet)},
 		server:  s,
 		index:   index,
-		shard:   s.shards.At(index),
+		shard:   s.partitions[index],
 		poller:  p,
 		loading: true,
 		inputs:  bufferPool{size: readBytes, largest: readBytes},

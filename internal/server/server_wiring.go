@@ -10,9 +10,12 @@ import (
 	"github.com/cellserver/cellserver/internal/replication/revision"
 	"github.com/cellserver/cellserver/internal/server/clustercmd"
 	"github.com/cellserver/cellserver/internal/server/masterlink"
+	"github.com/cellserver/cellserver/internal/server/maxmemory"
 	"github.com/cellserver/cellserver/internal/server/metrics"
 	"github.com/cellserver/cellserver/internal/server/migrate"
 	"github.com/cellserver/cellserver/internal/server/nodelist"
+	"github.com/cellserver/cellserver/internal/server/observe"
+	"github.com/cellserver/cellserver/internal/server/partition"
 	"github.com/cellserver/cellserver/internal/server/scriptstore"
 	"github.com/cellserver/cellserver/internal/server/storage"
 	"github.com/cellserver/cellserver/internal/server/web"
@@ -55,6 +58,23 @@ func (s *Server) makeStore() *storage.Store {
 			return s.member.RevisionOfFiles(loaded, hasKeys)
 		},
 	})
+}
+
+func (s *Server) governorOptions() maxmemory.Options {
+	return maxmemory.Options{
+		Config:     s.config,
+		Clock:      &s.clock,
+		Log:        s.log,
+		Partitions: s.partitions,
+		Scripts:    s.scripts,
+
+		ClientBytes: s.clientMemory,
+		IsReplica:   s.isReplica,
+		KeepsDead:   s.keepsDead,
+		Evicted:     func(spent time.Duration) { s.noteEvent(observe.EventEvictionCycle, spent) },
+		Changes:     s.shards.Changes,
+		OnEachShard: func(do func(p *partition.Partition)) { s.tellOnShard(func(l *loop) { do(l.shard) }) },
+	}
 }
 
 func (s *Server) makeFollower() *masterlink.Follower {
@@ -162,7 +182,7 @@ func (s *Server) openWeb() *web.Port {
 		ACL:        s.acl,
 		Metrics:    metrics.Handler(s.report(), s.reportState, s.log),
 		Stats:      &s.stats,
-		UsedMemory: s.usedMemory,
+		UsedMemory: s.maxmemory.UsedBytes,
 		Obstacles:  s.obstacles,
 		Problems:   s.health.Summaries,
 		Nodes: func() (text string, inCluster bool) {

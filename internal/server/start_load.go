@@ -87,8 +87,7 @@ func (s *Server) takeOver(data *shard.Load, aof *persistence.Log) error {
 	err := s.onEachShard(func(l *loop) {
 		l.shard.TakeOver(data)
 		l.shard.KeepIn(aof)
-		l.server.hookEvents(l)
-		l.publishShard(l.now)
+		l.server.hookEvents(l.index)
 	})
 	if err == nil && aof != nil {
 		err = s.store.UseAOF(aof)

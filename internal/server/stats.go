@@ -75,12 +75,6 @@ func (l *loop) book(cmd *operation, calls int, spent time.Duration) {
 	l.tally.Count(cmd.Index, calls, spent, l.server.config().LatencyTracking)
 }
 
-// bookSweep counts a sweep for dead keys.
-func (l *loop) bookSweep(spent time.Duration, cutShort bool) {
-	l.tally.Sweep(spent, cutShort)
-	l.server.noteEvent(observe.EventExpireCycle, spent)
-}
-
 // bookPass counts how long the pass took, if it had work: that long a client may have waited before its call was read.
 func (l *loop) bookPass() {
 	if l.quietNs == l.now {
@@ -188,9 +182,6 @@ func (l *loop) logSlowCalls(b *batch, keys int) {
 // never behind what a client already knows.
 func (l *loop) publish() { l.published.Settle(&l.tally, l.now) }
 
-// publishShard makes the figures of the loop's shard readable. Whoever has used the shard calls it before letting go.
-func (l *loop) publishShard(now int64) { l.published.UpdateShard(l.shard.Engine(), now) }
-
 // publishUpToHere publishes everything that the loop has done before the current command, which is about to read it. Within
 // EXEC and scripts, that includes the earlier commands of the same step.
 func (l *loop) publishUpToHere() {
@@ -200,7 +191,7 @@ func (l *loop) publishUpToHere() {
 	}
 	for shard, held := range l.holds {
 		if held {
-			l.server.loops[shard].publishShard(l.now)
+			l.server.partitions[shard].Publish(l.now)
 		}
 	}
 }
@@ -234,5 +225,5 @@ func (l *loop) resetStatistics() {
 	l.server.replicas.refused.Store(0)
 	l.server.replicas.sentBytes.Reset()
 	l.server.follower.ReceivedBytes.Reset()
-	l.server.maxmemory.exceeded.Reset(l.now)
+	l.server.maxmemory.ResetStatistics(l.now)
 }

@@ -105,7 +105,7 @@ func BenchmarkPublish(b *testing.B) {
 	record := observe.NewRecord(len(command.All()))
 	for name, publish := range map[string]func(){
 		"counted":   func() { record.Settle(&l.tally, l.now) },
-		"published": func() { l.publish(); l.publishShard(l.now) },
+		"published": func() { l.publish(); l.shard.Publish(l.now) },
 	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {

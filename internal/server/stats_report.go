@@ -74,14 +74,9 @@ func (s *Server) reportChannels() info.Channels {
 }
 
 func (s *Server) reportMemory() info.Memory {
-	m := info.Memory{
-		UsedBytes: s.usedMemory(), EntryBytes: s.entryMemory(), ClientBytes: s.clientMemory(),
-		BacklogBytes: s.stream.MemoryBytes(), AOFBufferBytes: s.store.LogBufferBytes(),
-		Scripts: s.scripts.Count(), ScriptBytes: s.scripts.CacheBytes(),
-	}
-	m.Exceeded, m.Exceeding = s.maxmemory.exceeded.Read(s.clock.Now())
-	m.Kept = s.reportKept()
-	m.LastEvicted, m.LastEvictedBudget = s.maxmemory.keys.evicted(), s.maxmemory.budgets.evicted()
+	m := s.maxmemory.Report()
+	m.BacklogBytes, m.AOFBufferBytes = s.stream.MemoryBytes(), s.store.LogBufferBytes()
+	m.Scripts, m.ScriptBytes = s.scripts.Count(), s.scripts.CacheBytes()
 	return m
 }
 

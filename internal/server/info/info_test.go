@@ -21,6 +21,7 @@ import (
 type fixture struct {
 	Source
 	loop        stats.Published
+	shard       stats.Shard
 	connections Connections
 	channels    Channels
 	memory      Memory
@@ -37,7 +38,7 @@ func newFixture(t *testing.T, lines ...string) *fixture {
 		Config:      func() *config.Config { return c },
 		Clock:       unittest.Clock(),
 		RunID:       "abc",
-		Stats:       &stats.Registry{Loops: []*stats.Published{&f.loop}},
+		Stats:       &stats.Registry{Loops: []*stats.Published{&f.loop}, Shards: []*stats.Shard{&f.shard}},
 		MemoryWatch: new(process.MemoryWatch),
 		Connections: func() Connections { f.called["Connections"] = true; return f.connections },
 		Channels:    func() Channels { f.called["Channels"] = true; return f.channels },

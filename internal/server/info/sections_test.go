@@ -35,9 +35,12 @@ func TestClientsMemoryAndStatsSections(t *testing.T) {
 		Waiting: 51, WithTimeout: 52, Tracking: 53, LongestInput: 54, LongestOutput: 55, MemoryBytes: 113, ReplicaBytes: 56,
 	})
 	f.loop.Use(func(r *observe.Record) {
-		r.Activity = observe.Activity{Reads: 61, Writes: 62, InputBytes: 63, OutputBytes: 64, SweepNanos: 65e6, SweepsCutShort: 66}
+		r.Activity = observe.Activity{Reads: 61, Writes: 62, InputBytes: 63, OutputBytes: 64}
 		r.Commands, r.ErrorReplies, r.QueryLimitCloses, r.OutputLimitCloses, r.EvictedClients = 71, 72, 73, 74, 75
 	})
+	for range 66 {
+		f.shard.CountSweep(990*time.Microsecond, true)
+	}
 	f.MemoryWatch.Look(1 << 40)
 	f.expect(t, "clients", `connected_clients:10 cluster_connections:3 maxclients:99
 		client_recent_max_input_buffer:54 client_recent_max_output_buffer:55
@@ -69,7 +72,7 @@ func TestSectionsByCommandAndDatabase(t *testing.T) {
 	tally.Count(ping, 20, 20*100, true)
 	tally.Count(ping, 5, 5*200, true)
 	f.loop.Settle(&tally, now)
-	f.loop.UpdateShard(e, now)
+	f.shard.Update(e, now)
 	f.loop.Use(func(r *observe.Record) {
 		r.Fail(ping, []byte("-WRONGTYPE x\r\n"))
 		r.Fail(ping, []byte("-ERR x\r\n"))

@@ -28,6 +28,7 @@ import (
 type fixture struct {
 	handler     http.Handler
 	loops       [2]stats.Published
+	shards      [2]stats.Shard
 	connections info.Connections
 	memory      info.Memory
 	persistence storage.Status
@@ -41,6 +42,7 @@ func newFixture(t *testing.T, lines ...string) *fixture {
 	for i := range f.loops {
 		f.loops[i].Init(len(command.All()))
 		registry.Loops = append(registry.Loops, &f.loops[i])
+		registry.Shards = append(registry.Shards, &f.shards[i])
 	}
 	note := func(name string) { f.calls = append(f.calls, name) }
 	log, _ := unittest.Log(t)
@@ -134,7 +136,7 @@ func TestCommandsAndKeys(t *testing.T) {
 	tally.Count(index("cl.probe"), 10, 10*2*time.Microsecond, true)
 	tally.Count(index("cl.throttle"), 5, time.Millisecond, false)
 	f.loops[1].Settle(&tally, now)
-	f.loops[1].UpdateShard(e, now)
+	f.shards[1].Update(e, now)
 	f.loops[0].Use(func(r *observe.Record) {
 		r.ByCommand[index("cl.probe")].Failed = 1
 		r.ByCommand[index("cl.take")].Rejected = 6

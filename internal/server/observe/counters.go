@@ -11,8 +11,6 @@ import (
 type Activity struct {
 	Reads, Writes           uint64 // of connections: system calls
 	InputBytes, OutputBytes uint64
-	SweepNanos              int64  // spent on sweeps for dead keys
-	SweepsCutShort          uint64 // sweeps that reached their limit with more to do
 	Borrowed, Sent          uint64 // calls on another loop's shard: the server does all of them itself, and sends none
 }
 
@@ -21,21 +19,11 @@ func (a *Activity) add(other *Activity) {
 	a.Writes += other.Writes
 	a.InputBytes += other.InputBytes
 	a.OutputBytes += other.OutputBytes
-	a.SweepNanos += other.SweepNanos
-	a.SweepsCutShort += other.SweepsCutShort
 	a.Borrowed += other.Borrowed
 	a.Sent += other.Sent
 }
 
-// Sweep counts a sweep for dead keys.
-func (a *Activity) Sweep(spent time.Duration, cutShort bool) {
-	a.SweepNanos += int64(spent)
-	if cutShort {
-		a.SweepsCutShort++
-	}
-}
-
-// Counters count what a loop's connections did, and what else was done on its shard.
+// Counters count what a loop's connections did.
 type Counters struct {
 	Activity
 	Commands           uint64 // calls of all commands

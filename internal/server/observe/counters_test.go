@@ -29,13 +29,12 @@ func TestSettle(t *testing.T) {
 	for range 2 {
 		tally.Reads++
 		tally.OutputBytes += 100
-		tally.Sweep(time.Microsecond, true)
 		tally.Count(1, 4, 400*time.Nanosecond, true)
 		tally.Count(2, 1, time.Millisecond, false)
 		r.Settle(&tally, 1)
 		r.Settle(&tally, 2) // there is nothing in it
 	}
-	if want := (Activity{Reads: 2, OutputBytes: 200, SweepNanos: 2000, SweepsCutShort: 2}); r.Activity != want || tally.Activity != (Activity{}) {
+	if want := (Activity{Reads: 2, OutputBytes: 200}); r.Activity != want || tally.Activity != (Activity{}) {
 		t.Errorf("%+v, %+v left", r.Activity, tally.Activity)
 	}
 	if r.Commands != 10 || r.ByCommand[1] != (CommandCounters{Calls: 8, Nanos: 800}) || r.ByCommand[2] != (CommandCounters{Calls: 2, Nanos: 2e6}) {
@@ -67,7 +66,7 @@ func TestTallyIsFull(t *testing.T) {
 // TestAddCounters: every counter of another loop is added.
 func TestAddCounters(t *testing.T) {
 	one := NewCounters(1)
-	one.Activity = Activity{1, 2, 3, 4, 5, 6, 20, 21}
+	one.Activity = Activity{1, 2, 3, 4, 20, 21}
 	one.Commands, one.QueryLimitCloses, one.OutputLimitCloses, one.EvictedClients = 7, 8, 9, 12
 	one.ByCommand[0] = CommandCounters{Calls: 10, Nanos: 11}
 	one.Reject(0)
@@ -75,7 +74,7 @@ func TestAddCounters(t *testing.T) {
 	sum := NewCounters(1)
 	sum.Add(&one)
 	sum.Add(&one)
-	if got, want := fmt.Sprintf("%+v", sum), "{Activity:{Reads:2 Writes:4 InputBytes:6 OutputBytes:8 SweepNanos:10 SweepsCutShort:12 Borrowed:40 Sent:42} "+
+	if got, want := fmt.Sprintf("%+v", sum), "{Activity:{Reads:2 Writes:4 InputBytes:6 OutputBytes:8 Borrowed:40 Sent:42} "+
 		"Commands:14 ErrorReplies:2 OutOfMemoryReplies:0 QueryLimitCloses:16 OutputLimitCloses:18 EvictedClients:24 "+
 		"ByCommand:[{Calls:20 Rejected:2 Failed:2 Nanos:22}] Errors:map[ERR:2]}"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)

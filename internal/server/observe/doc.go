@@ -3,7 +3,7 @@
 //
 // # What is counted
 //
-//	Activity        reads, writes and their bytes; sweeps for dead keys
+//	Activity        reads, writes and their bytes
 //	Counters        the same, and calls, rejections, failures and time by command; errors by their first word; closed connections
 //	Histogram       how long the calls of a command took
 //	Rates           commands and bytes per second over the last second and a half

@@ -16,6 +16,7 @@ type Registry struct {
 	Clock    *clock.Clock
 	Commands *command.Table
 	Loops    []*Published
+	Shards   []*Shard // one for each loop
 
 	slowlog guarded[observe.SlowLog]
 	latency guarded[observe.LatencyMonitor]

@@ -19,7 +19,7 @@ func newRegistry(t *testing.T, lines ...string) *Registry {
 	c := unittest.Config(t, lines...)
 	s := &Registry{
 		Config: func() *config.Config { return c }, Clock: unittest.Clock(),
-		Commands: command.NewTable(), Loops: []*Published{{}, {}},
+		Commands: command.NewTable(), Loops: []*Published{{}, {}}, Shards: []*Shard{{}, {}},
 	}
 	for _, p := range s.Loops {
 		p.Init(len(command.All()))

@@ -20,6 +20,9 @@ type Totals struct {
 	Live, Dead int                       // among the keys sampled for that
 	Bytes      int
 
+	SweepNanos     int64  // spent on sweeps for dead keys
+	SweepsCutShort uint64 // sweeps that reached their limit with more to do
+
 	OpenTickets int
 	TicketBytes int64 // of open and settled ones
 
@@ -38,13 +41,15 @@ type LoopTotals struct {
 // Collect adds up what the loops have published. Any goroutine may call it, and it does not stop the loops.
 func (s *Registry) Collect() *Totals {
 	t := &Totals{Counters: observe.NewCounters(len(command.All()))}
-	for _, p := range s.Loops {
-		t.add(p)
+	t.ByLoop = make([]LoopTotals, len(s.Loops))
+	for i, p := range s.Loops {
+		t.addLoop(p, &t.ByLoop[i])
+		t.addShard(s.Shards[i], &t.ByLoop[i])
 	}
 	return t
 }
 
-func (t *Totals) add(p *Published) {
+func (t *Totals) addLoop(p *Published, own *LoopTotals) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t.Counters.Add(&p.record.Counters)
@@ -53,18 +58,25 @@ func (t *Totals) add(p *Published) {
 	t.CommandRate += commands
 	t.InputRate += input
 	t.OutputRate += output
-
 	t.ShardWaits += p.ShardWaits.Load()
-	shard := &p.shard
+	own.Commands = p.record.Commands
+}
+
+func (t *Totals) addShard(s *Shard, own *LoopTotals) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	shard := &s.figures
+	t.SweepNanos += shard.sweepNanos
+	t.SweepsCutShort += shard.sweepsCutShort
 	counted := shard.counted.Since(shard.before)
 	t.Engine.Add(counted)
 	t.Bytes += shard.bytes
-	open, settled := p.TicketBytes()
+	open, settled := s.TicketBytes()
 	t.TicketBytes += open + settled
 	t.OpenTickets += shard.tickets
 	t.Live += shard.live
 	t.Dead += shard.dead
-	own := LoopTotals{Decisions: counted.Allowed + counted.Limited, Commands: p.record.Commands}
+	own.Decisions = counted.Allowed + counted.Limited
 	for db, keys := range shard.keys {
 		own.Keys += keys
 		t.Keys[db] += keys
@@ -72,7 +84,6 @@ func (t *Totals) add(p *Published) {
 		t.Lasting[db] += shard.lasting[db]
 		t.TTLNanos[db] += shard.ttlNanos[db] * float64(keys-shard.lasting[db])
 	}
-	t.ByLoop = append(t.ByLoop, own)
 }
 
 // DurationsOf returns how long the calls of a command took, on all loops, or nil if none was timed. The totals leave this out
@@ -102,9 +113,12 @@ func (s *Registry) Passes() *observe.Histogram {
 	return all
 }
 
-// Reset zeroes the counters of all loops, for CONFIG RESETSTAT.
+// Reset zeroes the counters of all loops and shards, for CONFIG RESETSTAT.
 func (s *Registry) Reset() {
 	for _, p := range s.Loops {
 		p.reset()
+	}
+	for _, shard := range s.Shards {
+		shard.reset()
 	}
 }

@@ -45,10 +45,11 @@ func TestCollectAddsUpTheLoops(t *testing.T) {
 		tally.Count(0, 10*(i+1), time.Millisecond, false)
 		tally.InputBytes, tally.OutputBytes = 100, 400
 		p.Settle(&tally, start)
-		p.UpdateShard(engines[i], start)
+		s.Shards[i].Update(engines[i], start)
+		s.Shards[i].CountSweep(time.Microsecond, i == 0)
 		p.SetClients(observe.Clients{Waiting: 2 + i, LongestInput: 7 - i})
 		p.Use(func(r *observe.Record) { r.Passes.Record(100, 4) })
-		if got, want := p.TableBytes(), int64(engines[i].UsedBytes()); got != want {
+		if got, want := s.Shards[i].TableBytes(), int64(engines[i].UsedBytes()); got != want {
 			t.Errorf("loop %d: %d bytes of tables, want %d", i, got, want)
 		}
 	}
@@ -64,6 +65,7 @@ func TestCollectAddsUpTheLoops(t *testing.T) {
 		{"keys", got.Keys, [engine.Databases]int{0: 2, 3: 1}},
 		{"TTLs", got.TTLNanos, [engine.Databases]float64{0: 120e9, 3: 60e9}},
 		{"bytes", got.Bytes, engines[0].Bytes() + engines[1].Bytes()},
+		{"sweeps", [2]int64{got.SweepNanos, int64(got.SweepsCutShort)}, [2]int64{2000, 1}},
 		{"passes", s.Passes().Total(), uint64(8)},
 	} {
 		if row.got != row.want {
@@ -83,13 +85,17 @@ func TestResetKeepsKeysAndChanges(t *testing.T) {
 	var tally observe.Tally
 	tally.Count(0, 3, time.Millisecond, true)
 	s.Loops[1].Settle(&tally, start)
-	s.Loops[1].UpdateShard(e, start)
+	s.Shards[1].Update(e, start)
+	s.Shards[1].CountSweep(time.Second, true)
 	s.Reset()
 	throttle(t, e, 0, "c")
-	s.Loops[1].UpdateShard(e, start)
+	s.Shards[1].Update(e, start)
 	got := s.Collect()
 	if got.Engine != (engine.Stats{Allowed: 1, AllowedCalls: 1, Misses: 1, Changes: 3}) || got.ByLoop[1] != (LoopTotals{Keys: 3, Decisions: 1}) {
 		t.Errorf("after the reset: %+v, %+v", got.Engine, got.ByLoop[1])
+	}
+	if got.SweepNanos != 0 || got.SweepsCutShort != 0 {
+		t.Errorf("after the reset, sweeps have taken %d ns, and %d were cut short", got.SweepNanos, got.SweepsCutShort)
 	}
 }
 
@@ -108,7 +114,7 @@ func TestTTLsAreSampledOnceATickAndForFirstKeys(t *testing.T) {
 	} {
 		e.Advance(start + int64(step.after))
 		throttle(t, e, step.db, "a")
-		s.Loops[0].UpdateShard(e, e.Now())
+		s.Shards[0].Update(e, e.Now())
 		if got, want := time.Duration(s.Collect().TTLNanos[0]), time.Minute-step.sampled; got != want {
 			t.Errorf("%s: a TTL of %v, want %v", step.name, got, want)
 		}

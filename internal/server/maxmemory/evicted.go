@@ -1,4 +1,4 @@
-package server
+package maxmemory
 
 import (
 	"fmt"
@@ -55,18 +55,18 @@ func (w *evictionWarning) describe() string {
 }
 
 // warnOfEvictions logs each sort of loss at most once a minute.
-func (s *Server) warnOfEvictions(e *engine.Engine, step engine.Stats) {
-	m, uptime := &s.maxmemory, s.clock.Uptime()
-	if step.EvictedBudgets > 0 && m.budgets.note(e, true, uptime) {
-		s.log.Warning("Memory is full, so bans or budgets are being evicted, and their callers start anew: %s. "+
-			"evicted_budgets in INFO stats counts them. Raise maxmemory if that limit needs more.", m.budgets.describe())
+func (g *Governor) warnOfEvictions(e *engine.Engine, step engine.Stats) {
+	uptime := g.Clock.Uptime()
+	if step.EvictedBudgets > 0 && g.budgets.note(e, true, uptime) {
+		g.Log.Warning("Memory is full, so bans or budgets are being evicted, and their callers start anew: %s. "+
+			"evicted_budgets in INFO stats counts them. Raise maxmemory if that limit needs more.", g.budgets.describe())
 	}
-	if step.Evicted > step.EvictedBudgets+step.EvictedTickets && m.keys.note(e, false, uptime) {
-		s.log.Warning("Memory is full, so short-lived keys are being evicted: %s. "+
-			"Raise maxmemory if that limit needs more.", m.keys.describe())
+	if step.Evicted > step.EvictedBudgets+step.EvictedTickets && g.keys.note(e, false, uptime) {
+		g.Log.Warning("Memory is full, so short-lived keys are being evicted: %s. "+
+			"Raise maxmemory if that limit needs more.", g.keys.describe())
 	}
-	if step.EvictedTickets > 0 && m.tickets.logging.isDue(uptime, time.Minute) {
-		s.log.Warning("Memory is full, so tickets are being evicted, and their requests may be charged twice. " +
+	if step.EvictedTickets > 0 && g.tickets.logging.isDue(uptime, time.Minute) {
+		g.Log.Warning("Memory is full, so tickets are being evicted, and their requests may be charged twice. " +
 			"Look for an application that reserves and does not settle, or raise maxmemory.")
 	}
 }

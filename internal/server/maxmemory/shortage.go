@@ -1,0 +1,73 @@
+package maxmemory
+
+import (
+	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/engine"
+)
+
+// This file says what a full server has no room for.
+
+// Shares of maxmemory, each one byte in so many.
+const (
+	// shortShare is left to short keys, even if the server exceeds maxmemory by that.
+	shortShare = 32
+	// knownShare is left to what known callers add, so that a flood of new names does not stop them.
+	knownShare = 32
+)
+
+// KeepsLongLimits reports whether the policy evicts only short keys.
+func KeepsLongLimits(c *config.Config) bool { return c.MaxMemoryPolicy == config.VolatileShort }
+
+// keptCap returns the KeptBytes from which volatile-short refuses new long keys.
+func keptCap(c *config.Config) int64 {
+	return c.MaxMemoryBytes - c.MaxMemoryBytes/shortShare - c.MaxMemoryBytes/knownShare
+}
+
+// KeptBytes returns how much of UsedBytes belongs neither to clients, nor to spare scripts, nor to keys that the policy
+// may evict.
+func (g *Governor) KeptBytes() int64 {
+	bytes := g.OtherBytes()
+	for _, p := range g.Partitions {
+		bytes += p.Figures.SparedBytes(true)
+	}
+	return bytes
+}
+
+// Shortage returns what the server has no room for now.
+func (g *Governor) Shortage() engine.Shortage { return g.shortage(g.Config()) }
+
+func (g *Governor) shortage(c *config.Config) engine.Shortage {
+	if !g.isBounded(c) {
+		return engine.NoShortage
+	}
+	most := c.MaxMemoryBytes
+	if !KeepsLongLimits(c) {
+		switch used := g.UsedBytes(); {
+		case used > most+SlackBytes:
+			return engine.ForBlocks
+		case used > most && g.unevictableBytes(c) > most:
+			return engine.ForKnownCallers
+		}
+		return engine.NoShortage
+	}
+	switch kept := g.KeptBytes(); {
+	case kept > most+SlackBytes:
+		return engine.ForBlocks
+	case kept >= most-most/shortShare:
+		return engine.ForKnownCallers
+	case kept >= keptCap(c):
+		return engine.ForNewKeys
+	}
+	return engine.NoShortage
+}
+
+// IsTight reports whether the server is about to evict keys, or refuses some. If not, it has no shortage, and need not make room
+// for a batch.
+func (g *Governor) IsTight() bool { return g.isTight(g.Config()) }
+
+func (g *Governor) isTight(c *config.Config) bool {
+	if !g.lacksRoom(c, c.MaxMemoryBytes-keptCap(c)+1) {
+		return false // as nearly always, and after one look at the memory
+	}
+	return g.lacksRoom(c, c.MaxMemoryBytes/packAhead) || g.shortage(c) != engine.NoShortage
+}
