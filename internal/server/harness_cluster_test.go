@@ -215,7 +215,7 @@ func (n *testNode) startWith(c *Config) {
 	n.process.Store(p)
 	gate := func(kind vfstest.Kind) error { return n.useDisk(p, kind) }
 	m := machine{
-		memory: new(fakeContainer), clockError: n.clockError,
+		memory: new(fakeContainer), startupBytes: fixedStartup, clockError: n.clockError,
 		network: p.host, newPoller: newFakeTimePoller, disk: rewriteDisk{vfstest.Gated{FS: n.disk, Gate: gate}, &n.cluster.slowRewrites},
 		delayRaft: func() { _ = gate(vfstest.OpSync) }, // it has room in reserve, so it never fails
 	}

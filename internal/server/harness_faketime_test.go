@@ -45,10 +45,16 @@ func fakeNetworkOf(t testing.TB) *fakenet.Network {
 	return n
 }
 
+// startupBytes is what a server of a test uses without keys. The heap of the tests must not count against its maxmemory.
+const startupBytes = 1 << 20
+
+func fixedStartup() uint64 { return startupBytes }
+
 // machineOf returns the machine for one more server or client of a test.
 func machineOf(t testing.TB, ip string) machine {
 	m := realMachine
 	m.stdout = logOnFailure(t)
+	m.startupBytes = fixedStartup
 	if n := fakeNetworkOf(t); n != nil {
 		m.network, m.newPoller = n.NewHost(ip), newFakeTimePoller
 		m.memory = new(fakeContainer)

@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 
 // parallel is t.Parallel for tests that start servers. A loop keeps its processor while it waits, so
 // the loops of all tests need one each. Tests that look at the heap, the environment or anything
-// else that the process has only once, maxmemory included, must not call it.
+// else that the process has only once must not call it.
 func parallel(t *testing.T) {
 	t.Parallel()
 	raiseProcessors()

@@ -18,6 +18,7 @@ import (
 // TestEvictionAgainstModel: under maxmemory, random commands leave what they would leave without it, except for the keys whose eviction
 // is counted and told to the sinks of the shard, such as the log. A transaction fails if one of its watched keys was evicted.
 func TestEvictionAgainstModel(t *testing.T) {
+	parallel(t)
 	steps := testenv.Size[uint64](6_000, 10_000)
 	for seed, policy := range []string{"volatile-ttl", "allkeys-random", "allkeys-lru"}[:testenv.Sizes(1, 3, 3)] {
 		m := newEvictionModel(t, policy, uint64(seed))
@@ -189,6 +190,7 @@ var _ engine.Effects = (*evictionModel)(nil)
 
 // TestEvictionIsLogged: after a restart the evicted keys are still gone, and all others are there.
 func TestEvictionIsLogged(t *testing.T) {
+	parallel(t)
 	eachShardCount(t, func(t *testing.T, shards int) {
 		s := startServer(t, withLog("everysec", func(c *Config) {
 			c.Shards, c.MaxMemoryPolicy, c.EnableDebugCommand = shards, "volatile-ttl", debugForAll

@@ -18,7 +18,6 @@ var sharingPolicies = []string{config.VolatileShort, "volatile-ttl"}
 // startBesideBudgets starts a server with so many bytes for keys, and fills it with budgets up to a share of maxmemory.
 func startBesideBudgets(t *testing.T, policy string, shards int, room, percent int64) (r *floodRun, budgets int) {
 	const policies = "login tries 5/15m log\nsearch hour 100/1h sliding\ntokens month 1000000/month\n"
-	fixStartupBytes(t)
 	r = startFloodRun(t, policyFileWith(t, policies, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, policy }))
 	r.setRoom(room)
 	most := r.s.config().MaxMemoryBytes
@@ -45,6 +44,7 @@ func (r *floodRun) countReplies(call string, callers int, prefix string) (n int)
 // TestLockedOutCallersStayLockedOut: they call while new keys take less than 1/256 of the memory. Now and then a
 // client's buffers take 2% of it, and the first shard that notices evicts much of its part of the limit.
 func TestLockedOutCallersStayLockedOut(t *testing.T) {
+	parallel(t)
 	const callers, nameBytes = 100, 100
 	room := testenv.Size[int64](4<<20, 14<<20)
 	pause := int(room / 256 / nameBytes / 3) // in names, of which the shards get unequal parts by chance
@@ -80,6 +80,7 @@ func TestLockedOutCallersStayLockedOut(t *testing.T) {
 // TestShortLimitOutlastsAFloodOnAnother: its callers do not call again. The flood's keys live for over an hour,
 // which gives them no greater share, and have spent much, which makes them no budgets.
 func TestShortLimitOutlastsAFloodOnAnother(t *testing.T) {
+	parallel(t)
 	for _, shards := range []int{4, 1}[:testenv.Sizes(1, 2, 2)] {
 		r, budgets := startBesideBudgets(t, config.VolatileShort, shards, 2<<20, 92)
 		most, callers := r.s.config().MaxMemoryBytes, 0
@@ -103,6 +104,7 @@ func TestShortLimitOutlastsAFloodOnAnother(t *testing.T) {
 // TestPlainCountersFareAlike: a number may be what is spent or what is left, so the oldest keys go first.
 // Callers who keep calling stay, and so do recent ones.
 func TestPlainCountersFareAlike(t *testing.T) {
+	parallel(t)
 	const callers, rounds, names = 50, 200, 100
 	for i, policy := range sharingPolicies {
 		for j, test := range []struct{ name, usedUp, usedOnce, value string }{

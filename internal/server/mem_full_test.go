@@ -51,6 +51,7 @@ func fill(t *testing.T, s *Server, command string) (keys int) {
 // for new ones. The server finds it without a call that needs it.
 func TestFullStoreReusesRoom(t *testing.T) {
 	testenv.DefaultCases(t, "buckets")
+	parallel(t)
 	for name, row := range map[string]struct{ policy, add, remove string }{
 		"buckets":          {config.NoEviction, "CL.THROTTLE k:# 4 1 86400", "DEL k:#"},
 		"counters":         {"volatile-ttl", "INCR k:#", "DEL k:#"},
@@ -87,6 +88,7 @@ func TestFullStoreReusesRoom(t *testing.T) {
 
 // TestRoomIsReusedBeforeEviction: limits are not evicted while deleted counters have left room.
 func TestRoomIsReusedBeforeEviction(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = 1, "volatile-ttl" })
 	leaveRoom(t, s, dial(t, s))
 	keys := fill(t, s, "INCR k:#")
@@ -99,6 +101,7 @@ func TestRoomIsReusedBeforeEviction(t *testing.T) {
 
 // TestUnevictableKeysStayWithinMaxMemory: they get no slack because some other key could be evicted.
 func TestUnevictableKeysStayWithinMaxMemory(t *testing.T) {
+	parallel(t)
 	for policy, command := range map[string]string{"volatile-ttl": "INCR {a}#", "allkeys-lru": "CL.ACQUIRE {a}# 1 86400000 a"} {
 		s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = 3, policy })
 		bound := leaveRoom(t, s, dial(t, s))
@@ -115,6 +118,7 @@ func TestUnevictableKeysStayWithinMaxMemory(t *testing.T) {
 
 // TestEvictionSparesPermits: no flood admits a second holder.
 func TestEvictionSparesPermits(t *testing.T) {
+	parallel(t)
 	policies := []string{"volatile-ttl", "allkeys-random", "allkeys-lru", "allkeys-lfu", "volatile-lru", "volatile-lfu", "volatile-random"}
 	for i, policy := range policies {
 		t.Run(policy, func(t *testing.T) {

@@ -10,9 +10,7 @@ import (
 // TestOperatorHearsOfKeptKeys follows a server from a flood of short keys, which is no problem, through the warning and the
 // refusals, until it is given more memory.
 func TestOperatorHearsOfKeptKeys(t *testing.T) {
-	if ranInOwnProcess(t) { // other tests' heap would count as kept
-		return
-	}
+	parallel(t)
 	s, logged := startLogged(t, policyFileWith(t, "api month 100/month\nlogin tries 1/15m", withMetrics(t), func(c *Config) { c.Shards = 2 }))
 	c := dial(t, s)
 	expectState := func(kind string, infoLines ...string) {

@@ -6,13 +6,12 @@ import (
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/script"
-	"github.com/cellserver/cellserver/internal/server/process"
 )
 
 // TestFloodWaitsForEviction: each call adds more keys than a loop can evict in evictTime. Such a flood must not
 // outrun eviction, since short keys are never refused.
 func TestFloodWaitsForEviction(t *testing.T) {
-	fixStartupBytes(t)
+	parallel(t)
 	const most, nameBytes, keysOfCall = 8 << 20, 1000, 200
 	const flood = "for n = 1, ARGV[2] do redis.call('CL.THROTTLE', n .. ARGV[1], 0, 1, 3600) end"
 	s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryBytes = 1, most })
@@ -28,10 +27,4 @@ func TestFloodWaitsForEviction(t *testing.T) {
 	if peak > most+most/5 {
 		t.Errorf("the server has used %d%% of maxmemory, want at most 120%%", 100*peak/most)
 	}
-}
-
-// fixStartupBytes keeps the test's own memory, and that of its earlier servers, from counting against maxmemory.
-func fixStartupBytes(t *testing.T) {
-	process.StartupBytes = func() uint64 { return ledgerStartup }
-	t.Cleanup(func() { process.StartupBytes = process.AllocatedBytes })
 }

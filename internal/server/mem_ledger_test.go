@@ -18,7 +18,7 @@ import (
 // TestFullServerKeepsLedger: under the default policy, each long limit's usage is the sum of its acknowledged calls, after any
 // order of floods, growth, restarts, failovers, changes of the settings and ends of a month. Package memledger lists its other checks.
 func TestFullServerKeepsLedger(t *testing.T) {
-	fixStartupBytes(t)
+	parallel(t)
 	first := testenv.Seed()
 	if fixed, err := strconv.ParseUint(os.Getenv("CELLSERVER_LEDGER_SEED"), 10, 64); err == nil {
 		first = fixed
@@ -57,7 +57,6 @@ var ledgerSteps = []struct {
 }
 
 const (
-	ledgerStartup   = 1 << 20   // bytes that a server uses without keys
 	ledgerRoom      = 512 << 10 // bytes for keys, at first
 	ledgerNameBytes = 500
 	ledgerKeys      = ledgerRoom / ledgerNameBytes // more than fit into that
@@ -124,7 +123,7 @@ func (w *ledgerWorld) floodShort() { w.ledger.FloodShort(ledgerKeys / 2) }
 
 func (w *ledgerWorld) floodLong() { w.ledger.FloodLong(int(w.mostBytes / 50)) }
 
-func (w *ledgerWorld) setRoom(bytes int64) { w.setMaxMemory(ledgerStartup + bytes) }
+func (w *ledgerWorld) setRoom(bytes int64) { w.setMaxMemory(startupBytes + bytes) }
 
 func (w *ledgerWorld) setMaxMemory(bytes int64) {
 	w.admin.expect(fmt.Sprint("CONFIG SET maxmemory ", bytes), "OK")

@@ -51,8 +51,7 @@ func TestOutOfMemory(t *testing.T) {
 // roomForKeys is how many bytes leaveRoom leaves for keys.
 const roomForKeys = 2 << 20
 
-// leaveRoom sets maxmemory so that there is room for some keys beside what counts already, which in a test is also what other tests have
-// left on the heap. It returns maxmemory.
+// leaveRoom sets maxmemory so that there is room for some keys beside what counts already. It returns maxmemory.
 func leaveRoom(t *testing.T, s *Server, c *client) (bound int64) {
 	t.Helper()
 	eventually(t, "memory is weighed", func() bool { return s.maxmemory.OtherBytes() > 0 })
@@ -73,6 +72,7 @@ func eachShardCount(t *testing.T, test func(t *testing.T, shards int)) {
 // TestKeysAreEvicted: with a policy that evicts, clients that make keys without end are all answered, the server stays within maxmemory, and
 // the keys of another limit stay.
 func TestKeysAreEvicted(t *testing.T) {
+	parallel(t)
 	eachShardCount(t, func(t *testing.T, shards int) {
 		s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = shards, "volatile-ttl" })
 		c := dial(t, s)
@@ -118,6 +118,7 @@ func TestKeysAreEvicted(t *testing.T) {
 // no caller who is being refused, and no key that a client keeps reading.
 func TestEvictionSparesKeysInUse(t *testing.T) {
 	testenv.SkipUnlessAll(t)
+	parallel(t)
 	policies := []string{"volatile-ttl", "allkeys-lru", "allkeys-lfu", "volatile-lru", "volatile-lfu"}
 	for _, policy := range policies {
 		t.Run(policy, func(t *testing.T) {
@@ -162,6 +163,7 @@ func TestEvictionSparesKeysInUse(t *testing.T) {
 
 // TestMaxMemoryBounds: clients that make keys without end do not take the server beyond maxmemory.
 func TestMaxMemoryBounds(t *testing.T) {
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.Shards = 2 })
 	c := dial(t, s)
 	bound := leaveRoom(t, s, c)
@@ -187,6 +189,7 @@ func TestMaxMemoryBounds(t *testing.T) {
 // keys push out others where the policy allows that; otherwise it gets Redis's error, even if it ignores that.
 func TestScriptsStayWithinMaxMemory(t *testing.T) {
 	testenv.DefaultCases(t, "noeviction call")
+	parallel(t)
 	const greedy = "local x = string.rep('x', 1000) for i = 1, tonumber(ARGV[1]) do redis.%s('SET', i .. x, '" + far + "') end return 'done'"
 	for _, row := range []struct {
 		policy, call, want string
@@ -223,6 +226,7 @@ func TestScriptsStayWithinMaxMemory(t *testing.T) {
 
 // TestMaxMemoryIsTold: a maxmemory that is reached at once is in the log, and used_memory is the figure that it is compared with.
 func TestMaxMemoryIsTold(t *testing.T) {
+	parallel(t)
 	s, logged := startLogged(t, func(c *Config) { c.MaxMemoryBytes = 512 })
 	c := dial(t, s)
 	c.run("CONFIG SET maxmemory 1000")

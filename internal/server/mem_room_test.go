@@ -70,6 +70,7 @@ func lines(script string) (calls [][]string) {
 }
 
 func TestEveryWriterOfLongKeysIsRefusedAtTheCap(t *testing.T) {
+	parallel(t)
 	s, c := startForRoom(t)
 	expectReplies(t, c, `
 		CL.THROTTLE {a}old WINDOW 100 MONTH => [0 *
@@ -126,6 +127,7 @@ func TestEveryWriterOfLongKeysIsRefusedAtTheCap(t *testing.T) {
 }
 
 func TestKnownCallersAndShortLimitsAreDecidedAtTheCap(t *testing.T) {
+	parallel(t)
 	s, c := startForRoom(t)
 	expectReplies(t, c, `
 		CL.THROTTLE month WINDOW 2 MONTH => [0 2 1 *
@@ -180,6 +182,7 @@ func TestKnownCallersAndShortLimitsAreDecidedAtTheCap(t *testing.T) {
 }
 
 func TestShadowLimitsAndBansCauseNoOOM(t *testing.T) {
+	parallel(t)
 	s, c := startForRoom(t)
 	expectReplies(t, c, "CL.CHECK old trial 1 => [0 *")
 	causeShortage(t, s, c, engine.ForNewKeys)
@@ -197,6 +200,7 @@ func TestShadowLimitsAndBansCauseNoOOM(t *testing.T) {
 }
 
 func TestStepsAreWholeAtTheCap(t *testing.T) {
+	parallel(t)
 	s, c := startForRoom(t)
 	listener := dial(t, s)
 	c.expect("CONFIG SET notify-keyspace-events EAn", "OK")
@@ -245,6 +249,7 @@ func TestStepsAreWholeAtTheCap(t *testing.T) {
 }
 
 func TestMessagesOfAStepThatFitsArriveAtTheCap(t *testing.T) {
+	parallel(t)
 	s, c := startForRoom(t)
 	listener := dial(t, s)
 	listener.run("SUBSCRIBE news")
@@ -267,6 +272,7 @@ func TestMessagesOfAStepThatFitsArriveAtTheCap(t *testing.T) {
 }
 
 func TestCachedScriptsGiveWayToKeys(t *testing.T) {
+	parallel(t)
 	s, c := startForRoom(t)
 	const stored = "return 'stored'"
 	c.loadScript(stored)
@@ -297,6 +303,7 @@ func TestCachedScriptsGiveWayToKeys(t *testing.T) {
 
 // The keys of the old month are dead, but no sweep has come to them yet.
 func TestNewMonthHasRoomAtOnce(t *testing.T) {
+	parallel(t)
 	s, c := startForRoom(t)
 	c.expect(fmt.Sprint("CONFIG SET maxmemory ", (s.maxmemory.KeptBytes()+roomForKeys)*16/15), "OK")
 	now := frozenTime(t).UTC()

@@ -12,6 +12,7 @@ import (
 // Keys without an expiry outlast any flood under a volatile policy, and once nothing else is left,
 // writes are refused. Releasing a permit is not.
 func TestVolatilePoliciesSpareKeysWithoutExpiry(t *testing.T) {
+	parallel(t)
 	value := strings.Repeat("x", 16_000)
 	for _, policy := range []string{"volatile-ttl", "volatile-random", "allkeys-lru"} {
 		s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = 3, policy })
@@ -43,6 +44,7 @@ func TestVolatilePoliciesSpareKeysWithoutExpiry(t *testing.T) {
 
 func TestScriptOfLongLogsStaysWithinMaxMemory(t *testing.T) {
 	testenv.SkipUnlessAll(t)
+	parallel(t)
 	s := startServer(t, func(c *Config) { c.Shards, c.MaxMemoryPolicy = 3, "volatile-ttl" })
 	c := dial(t, s)
 	bound := leaveRoom(t, s, c) + 2*maxmemory.SlackBytes

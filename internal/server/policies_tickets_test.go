@@ -70,6 +70,7 @@ func TestTicketsInEveryWay(t *testing.T) {
 
 // TestCallersOfOneSlotShareAShard: a user's call with their organisation needs no step over shards.
 func TestCallersOfOneSlotShareAShard(t *testing.T) {
+	parallel(t)
 	s := newServer(t, func(c *Config) { c.Shards = 16 })
 	serveLoaded(t, s)
 	c := dial(t, s)
@@ -82,6 +83,7 @@ func TestCallersOfOneSlotShareAShard(t *testing.T) {
 }
 
 func TestTicketBounds(t *testing.T) {
+	parallel(t)
 	file := ticketPolicies
 	for i := range 16 {
 		file += fmt.Sprintf("wide l%d 100/1m\nlong %s%d 5 concurrent\n", i, strings.Repeat("x", 60), i)
@@ -145,6 +147,7 @@ func TestPlacesUnderContention(t *testing.T) {
 }
 
 func TestTicketPermissions(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, policyFileWith(t, ticketPolicies)))
 	expectReplies(t, c, `
 		ACL SETUSER app on >secret ~acme ~{acme}* +cl.mcheck +cl.reserve +cl.settle +cl.usage => OK
@@ -157,6 +160,7 @@ func TestTicketPermissions(t *testing.T) {
 }
 
 func TestTicketsAreCounted(t *testing.T) {
+	parallel(t)
 	s := startServer(t, policyFileWith(t, ticketPolicies, withMetrics(t)))
 	expectReplies(t, dial(t, s), `
 		CL.RESERVE a 60000 acme streams 1 acme tokens 3000 => [0 *
@@ -233,6 +237,7 @@ func TestTicketMovesWithItsCaller(t *testing.T) {
 
 // TestSettlingWithoutMemory: under noeviction an open ticket can still be renewed and settled.
 func TestSettlingWithoutMemory(t *testing.T) {
+	parallel(t)
 	s := startServer(t, policyFileWith(t, ticketPolicies))
 	c := dial(t, s)
 	expectReplies(t, c, `
@@ -255,6 +260,7 @@ func TestSettlingWithoutMemory(t *testing.T) {
 
 // TestTicketIsALimitsState: limits-only keeps a ticket, and any other value in its key is an error.
 func TestTicketIsALimitsState(t *testing.T) {
+	parallel(t)
 	c := dial(t, startServer(t, policyFileWith(t, ticketPolicies)))
 	strict := dial(t, startServer(t, policyFileWith(t, ticketPolicies, func(c *Config) { c.LimitsOnly = true })))
 	c.run("CL.RESERVE a 60000 acme tokens 500")

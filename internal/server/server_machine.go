@@ -16,10 +16,15 @@ type machine struct {
 	disk      vfs.FS // has the AOF, snapshots and nodes.conf, but not the Raft directory
 	memory    process.Gauge
 	newPoller func(frontEnd string) (netio.Poller, error)
+	// startupBytes is process.StartupBytes, unless the heap has more than this server.
+	startupBytes func() uint64
 	// delayRaft is called before each write to the Raft directory, so that a test can make it wait.
 	delayRaft  func()
 	clockError time.Duration // is added to the wall clock
 	stdout     io.Writer     // for a server without a logfile; nil: that of the process
 }
 
-var realMachine = machine{network: network.OS{}, disk: vfs.OS{}, memory: process.OS{}, newPoller: netio.NewPoller, delayRaft: func() {}}
+var realMachine = machine{
+	network: network.OS{}, disk: vfs.OS{}, memory: process.OS{}, newPoller: netio.NewPoller,
+	startupBytes: process.StartupBytes, delayRaft: func() {},
+}

@@ -123,7 +123,7 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 		s.listeners.CloseAll()
 		return nil, err
 	}
-	s.memory.NoteStartup()
+	s.memory.NoteStartup(m.startupBytes())
 	process.WritePIDFile(&config, log)
 	s.tellInitialized()
 	return s, nil

@@ -125,14 +125,16 @@ func (m *MemoryWatch) Look(allocated uint64) observe.MemoryHistory {
 // collectOnce frees the garbage of the program's initialization, when its first server starts.
 var collectOnce = sync.OnceFunc(runtime.GC)
 
-// StartupBytes measures for NoteStartup. A test replaces it if its servers must not count each other's memory.
-var StartupBytes = AllocatedBytes
-
-// NoteStartup records how much is in use before the first client. The figure counts towards maxmemory
+// StartupBytes returns how much is in use before the first client. The figure counts towards maxmemory
 // for good, so it must not include garbage, which also differs from one start to the next.
-func (m *MemoryWatch) NoteStartup() {
+func StartupBytes() uint64 {
 	collectOnce()
+	return AllocatedBytes()
+}
+
+// NoteStartup records the result of StartupBytes.
+func (m *MemoryWatch) NoteStartup(bytes uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.history.Startup = StartupBytes()
+	m.history.Startup = bytes
 }

@@ -14,7 +14,7 @@ func TestStartupMemoryHasNoGarbage(t *testing.T) {
 	before := AllocatedBytes()
 	runtime.KeepAlive(make([]byte, garbageBytes))
 	var m MemoryWatch
-	m.NoteStartup()
+	m.NoteStartup(StartupBytes())
 	if startup := m.Look(0).Startup; startup > before+garbageBytes/2 {
 		t.Errorf("%d bytes count as in use at the start; there were %d before the garbage", startup, before)
 	}
