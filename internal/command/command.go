@@ -13,6 +13,8 @@ type Command struct {
 	Arity      int    // words including the name, and the container's; negative: at least that many
 	Flags      Flags
 	Categories Categories // the ACL categories that do not follow from the flags
+	Action     Action
+	Sender     Sender
 
 	Keys     Keys
 	KeyNotes string // the key specification's notes

@@ -14,6 +14,11 @@
 // If Redis has the command, the row describes Redis's command in Redis's terms, so a client that reads COMMAND finds what it
 // expects.
 //
+// # Traits
+//
+// What the server needs to know beyond Redis's terms is in our own [Flags], in [Action] and in [Sender]. COMMAND shows none
+// of them. Most rows need none, but read through them when you add a row.
+//
 // # Keys
 //
 // Most commands have their keys at fixed words; scripts state how many they have (see [Keys]). [Access] says what happens to a

@@ -35,6 +35,21 @@ const (
 	Publishes                                      // sends messages to other connections: waits while they are congested, and during a pause of writing
 	Debug                                          // the configuration has to allow it: DEBUG, and loading or unloading a module
 	InCluster                                      // needs cluster-enabled yes
+
+	// MustPersist marks a change that its sender will not repeat, unlike a decision, whose loss costs only a few
+	// tokens. The command is refused while the disk fails.
+	MustPersist
+	// Lengthens marks a command that lacks DenyOOM and adds no key, but can make a key take more memory.
+	Lengthens
+	// Harmless marks a command without ReadOnly that leaves nothing to undo. So a full server may run a
+	// transaction that contains it, and take that back if it does not fit.
+	Harmless
+	// LibraryDecision marks a command with which our libraries decide a call. A full server answers it with ERR OOM.
+	LibraryDecision
+
+	OfRedisCell  // redis-cell has it too, so its errors are redis-cell's to the letter
+	HTTPMethod   // a health check's HTTP request reads as this command, with too many arguments
+	KeepsCaching // does not count as the next command, to which CLIENT CACHING applies
 )
 
 var flagNames = []string{

@@ -2,23 +2,23 @@ package command
 
 // connectionRows are the commands on connections: the client's own and, with CLIENT, others.
 var connectionRows = []*Command{
-	{Name: "ping", Arity: -1, Flags: Fast | WhileSubscribed, Categories: inConnection,
+	{Name: "ping", Arity: -1, Flags: Fast | WhileSubscribed | Harmless, Sender: HealthChecks, Categories: inConnection,
 		Group: "connection", Since: "1.0.0", Summary: "Returns PONG, or its argument.", Arguments: arguments("[message]"),
 		Tips: "request_policy:all_shards response_policy:all_succeeded"},
-	{Name: "echo", Arity: 2, Flags: Loading | Stale | Fast, Categories: inConnection,
+	{Name: "echo", Arity: 2, Flags: Loading | Stale | Fast | Harmless, Categories: inConnection,
 		Group: "connection", Since: "1.0.0", Summary: "Returns its argument.", Arguments: arguments("message")},
 	{Name: "quit", Arity: -1, Flags: NoScript | Loading | Stale | Fast | NoAuth | AllowBusy | WhileSubscribed | NotQueued, Categories: inConnection,
 		Group: "connection", Since: "1.0.0", Summary: "Closes the connection."},
-	{Name: "select", Arity: 2, Flags: Loading | Stale | Fast, Categories: inConnection,
+	{Name: "select", Arity: 2, Flags: Loading | Stale | Fast | Harmless, Action: SelectsDatabase, Sender: Limiters, Categories: inConnection,
 		Group: "connection", Since: "1.0.0", Summary: "Selects the database.", Arguments: arguments("index")},
-	{Name: "auth", Arity: -2, Flags: NoScript | Loading | Stale | Fast | NoAuth | AllowBusy, Categories: inConnection, Secrets: AllArguments,
+	{Name: "auth", Arity: -2, Flags: NoScript | Loading | Stale | Fast | NoAuth | AllowBusy, Action: LogsIn, Categories: inConnection, Secrets: AllArguments,
 		Group: "connection", Since: "1.0.0", Summary: "Authenticates the connection.", Arguments: arguments("[username]", "password")},
 	{Name: "hello", Arity: -1, Flags: NoScript | Loading | Stale | Fast | NoAuth | AllowBusy, Categories: inConnection, Secrets: Credentials,
 		Group: "connection", Since: "6.0.0", Summary: "Handshakes with the server and selects the protocol version.",
 		Arguments: arguments("[arguments={protover [username_password=AUTH {username password}] [SETNAME clientname]}]")},
 	{Name: "reset", Arity: 1, Flags: NoScript | Loading | Stale | Fast | NoAuth | AllowBusy | WhileSubscribed | NotQueued, Categories: inConnection,
 		Group: "connection", Since: "6.2.0", Summary: "Resets the connection to its initial state."},
-	{Name: "client", Arity: -2, Group: "connection", Since: "2.4.0", Summary: "Shows and configures connections.", Subcommands: []*Command{
+	{Name: "client", Arity: -2, Group: "connection", Since: "2.4.0", Summary: "Shows and configures connections.", Subcommands: eachWith(KeepsCaching, []*Command{
 		{Name: "id", Arity: 2, Flags: NoScript | Loading | Stale, Categories: inConnection,
 			Since: "5.0.0", Summary: "Returns the connection's ID."},
 		{Name: "setname", Arity: 3, Flags: NoScript | Loading | Stale, Categories: inConnection,
@@ -27,7 +27,7 @@ var connectionRows = []*Command{
 			Since: "2.6.9", Summary: "Returns the connection's name."},
 		{Name: "setinfo", Arity: 4, Flags: NoScript | Loading | Stale, Categories: inConnection,
 			Since: "7.2.0", Summary: "Records the client library's name or version.", Arguments: arguments("attribute", "value")},
-		{Name: "info", Arity: 2, Flags: NoScript | Loading | Stale, Categories: inConnection,
+		{Name: "info", Arity: 2, Flags: NoScript | Loading | Stale | Harmless, Categories: inConnection,
 			Since: "6.2.0", Summary: "Describes the connection.",
 			Tips: "nondeterministic_output"},
 		{Name: "list", Arity: -2, Flags: Admin | NoScript | Loading | Stale, Categories: inConnection, Needs: AllShards,
@@ -60,5 +60,5 @@ var connectionRows = []*Command{
 			Since: "6.0.0", Summary: "Sets whether the keys of the next command are tracked.", Arguments: arguments("mode=YES|NO")},
 		{Name: "unblock", Arity: -3, Flags: Admin | NoScript | Loading | Stale, Categories: inConnection, Needs: AllShards,
 			Since: "5.0.0", Summary: "Ends a blocking command of another connection.", Arguments: arguments("client-id", "[timeout_error=TIMEOUT|ERROR]")},
-	}},
+	})},
 }

@@ -38,7 +38,7 @@ var measuringRows = []*Command{
 			Since: "2.8.13", Summary: "Lists the subcommands."},
 	}},
 	{Name: "memory", Arity: -2, Group: "server", Since: "4.0.0", Summary: "Shows how memory is used.", Subcommands: []*Command{
-		{Name: "usage", Arity: -3, Flags: ReadOnly, Keys: subcommandKey(RO),
+		{Name: "usage", Arity: -3, Flags: ReadOnly, Sender: Tools, Keys: subcommandKey(RO),
 			Since: "4.0.0", Summary: "Returns the bytes that a key takes.", Arguments: arguments("key", "[SAMPLES count]")},
 		{Name: "stats", Arity: 2,
 			Since: "4.0.0", Summary: "Returns what memory is used for.",

@@ -2,9 +2,9 @@ package command
 
 // transactionRows are the commands of transactions.
 var transactionRows = []*Command{
-	{Name: "multi", Arity: 1, Flags: NoScript | Loading | Stale | Fast | AllowBusy | NotQueued, Categories: inTransaction,
+	{Name: "multi", Arity: 1, Flags: NoScript | Loading | Stale | Fast | AllowBusy | NotQueued | KeepsCaching, Sender: Limiters, Categories: inTransaction,
 		Group: "transactions", Since: "1.2.0", Summary: "Begins a transaction."},
-	{Name: "exec", Arity: 1, Flags: NoScript | Loading | Stale | SkipSlowlog | NotQueued, Categories: inTransaction,
+	{Name: "exec", Arity: 1, Flags: NoScript | Loading | Stale | SkipSlowlog | NotQueued, Action: RunsQueue, Sender: Limiters, Categories: inTransaction,
 		Group: "transactions", Since: "1.2.0", Summary: "Executes the commands of a transaction as one step."},
 	{Name: "discard", Arity: 1, Flags: NoScript | Loading | Stale | Fast | AllowBusy | NotQueued, Categories: inTransaction,
 		Group: "transactions", Since: "2.0.0", Summary: "Discards a transaction."},
@@ -28,7 +28,7 @@ var scriptRows = []*Command{
 		Group: "scripting", Since: "7.0.0", Summary: "Runs a loaded, read-only Lua script.",
 		Arguments: arguments("sha1", "numkeys", "[key...]", "[arg...]")},
 	{Name: "script", Arity: -2, Group: "scripting", Since: "2.6.0", Summary: "Loads and manages scripts.", Subcommands: []*Command{
-		{Name: "load", Arity: 3, Flags: NoScript | Stale, Categories: inScripting, Needs: AllShards,
+		{Name: "load", Arity: 3, Flags: NoScript | Stale, Sender: Limiters, Categories: inScripting, Needs: AllShards,
 			Since: "2.6.0", Summary: "Loads a script and returns its SHA1.", Arguments: arguments("script"),
 			Tips: "request_policy:all_nodes response_policy:all_succeeded"},
 		{Name: "exists", Arity: -3, Flags: NoScript, Categories: inScripting,

@@ -13,12 +13,12 @@ var replicationRows = []*Command{
 	{Name: "failover", Arity: -1, Flags: Admin | NoScript | Stale, Needs: AllShards,
 		Group: "server", Since: "6.2.0", Summary: "Hands the part of the master over to a replica.",
 		Arguments: arguments("[target=TO {host port [force=FORCE]}]", "[ABORT]", "[milliseconds=TIMEOUT milliseconds]")},
-	{Name: "replconf", Arity: -1, Flags: Admin | NoScript | Loading | Stale | AllowBusy,
+	{Name: "replconf", Arity: -1, Flags: Admin | NoScript | Loading | Stale | AllowBusy, Sender: Nodes,
 		Group: "server", Since: "3.0.0", Summary: "Introduces a replica, and says how far it has got."},
-	{Name: "psync", Arity: -3, Flags: Admin | NoScript | NoAsyncLoading | NoMulti,
+	{Name: "psync", Arity: -3, Flags: Admin | NoScript | NoAsyncLoading | NoMulti, Action: StartsReplication, Sender: Nodes,
 		Group: "server", Since: "2.8.0", Summary: "Makes the connection a replica: it gets the stream of changes, after a copy of all keys if it needs one.",
 		Arguments: arguments("replicationid", "offset")},
-	{Name: "sync", Arity: 1, Flags: Admin | NoScript | NoAsyncLoading | NoMulti,
+	{Name: "sync", Arity: 1, Flags: Admin | NoScript | NoAsyncLoading | NoMulti, Action: StartsReplication,
 		Group: "server", Since: "1.0.0", Summary: "Makes the connection a replica: it gets a copy of all keys and then the stream of changes."},
 }
 
@@ -56,17 +56,17 @@ var aclRows = []*Command{
 
 // serverRows tell about the server and its commands, and configure it.
 var serverRows = []*Command{
-	{Name: "time", Arity: 1, Flags: Loading | Stale | Fast,
+	{Name: "time", Arity: 1, Flags: Loading | Stale | Fast | Harmless,
 		Group: "server", Since: "2.6.0", Summary: "Returns the store's clock.",
 		Tips: "nondeterministic_output"},
-	{Name: "info", Arity: -1, Flags: Loading | Stale, Categories: inDangerous,
+	{Name: "info", Arity: -1, Flags: Loading | Stale | Harmless, Categories: inDangerous,
 		Group: "server", Since: "1.0.0", Summary: "Returns information about the server.", Arguments: arguments("[section...]"),
 		Tips: "nondeterministic_output request_policy:all_shards response_policy:special"},
 	{Name: "command", Arity: -1, Flags: Loading | Stale, Categories: inConnection,
 		Group: "server", Since: "2.8.13", Summary: "Describes the commands.", Tips: "nondeterministic_output_order", Subcommands: []*Command{
 			{Name: "count", Arity: 2, Flags: Loading | Stale, Categories: inConnection,
 				Since: "2.8.13", Summary: "Counts the commands."},
-			{Name: "info", Arity: -2, Flags: Loading | Stale, Categories: inConnection,
+			{Name: "info", Arity: -2, Flags: Loading | Stale | Harmless, Categories: inConnection,
 				Since: "2.8.13", Summary: "Describes commands.", Arguments: arguments("[command-name...]"),
 				Tips: "nondeterministic_output_order"},
 			{Name: "docs", Arity: -2, Flags: Loading | Stale, Categories: inConnection,
@@ -99,11 +99,11 @@ var serverRows = []*Command{
 		{Name: "list", Arity: 2, Flags: Admin | NoScript,
 			Since: "4.0.0", Summary: "Lists redis-cell, whose commands are built in.",
 			Tips: "nondeterministic_output_order"},
-		{Name: "load", Arity: -3, Flags: Admin | NoScript | NoAsyncLoading | Debug,
+		{Name: "load", Arity: -3, Flags: Admin | NoScript | NoAsyncLoading | Debug, Action: ChangesModules,
 			Since: "4.0.0", Summary: "Succeeds for redis-cell, and loads nothing.", Arguments: arguments("path", "[arg...]")},
-		{Name: "loadex", Arity: -3, Flags: Admin | NoScript | NoAsyncLoading | Debug,
+		{Name: "loadex", Arity: -3, Flags: Admin | NoScript | NoAsyncLoading | Debug, Action: ChangesModules,
 			Since: "7.0.0", Summary: "Works like MODULE LOAD.", Arguments: arguments("path", "[configs=CONFIG {name value}]...", "[args=ARGS {arg}...]")},
-		{Name: "unload", Arity: 3, Flags: Admin | NoScript | NoAsyncLoading | Debug,
+		{Name: "unload", Arity: 3, Flags: Admin | NoScript | NoAsyncLoading | Debug, Action: ChangesModules,
 			Since: "4.0.0", Summary: "Fails, because redis-cell is built in.", Arguments: arguments("name")},
 		{Name: "help", Arity: 2, Flags: Loading | Stale,
 			Since: "5.0.0", Summary: "Lists the subcommands."},
@@ -114,6 +114,6 @@ var serverRows = []*Command{
 var processRows = []*Command{
 	{Name: "monitor", Arity: 1, Flags: Admin | NoScript | Loading | Stale,
 		Group: "server", Since: "1.0.0", Summary: "Streams all commands as the server executes them."},
-	{Name: "shutdown", Arity: -1, Flags: Admin | NoScript | Loading | Stale | NoMulti | AllowBusy, Needs: AllShards,
+	{Name: "shutdown", Arity: -1, Flags: Admin | NoScript | Loading | Stale | NoMulti | AllowBusy, Action: ShutsDown, Needs: AllShards,
 		Group: "server", Since: "1.0.0", Summary: "Shuts the server down cleanly.", Arguments: arguments("[nosave_save=NOSAVE|SAVE]", "[NOW]", "[FORCE]", "[ABORT]")},
 }

@@ -16,6 +16,9 @@ func complete(rows []*Command) (_, all []*Command) {
 		if c.Needs == Nothing && c.Keys.Step > 0 {
 			c.Needs = ItsKeys
 		}
+		if c.Sender == Anybody && c.HasKeys() {
+			c.Sender = Limiters
+		}
 		all = append(all, c)
 	}
 	for _, row := range rows {
@@ -26,6 +29,14 @@ func complete(rows []*Command) (_, all []*Command) {
 		}
 	}
 	return rows, all
+}
+
+// eachWith adds flags to rows.
+func eachWith(flags Flags, rows []*Command) []*Command {
+	for _, row := range rows {
+		row.Flags |= flags
+	}
+	return rows
 }
 
 // All returns all commands, including subcommands, each at its Index. All tables share them, so they must not be changed.

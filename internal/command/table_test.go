@@ -160,3 +160,34 @@ func TestKeys(t *testing.T) {
 		}
 	}
 }
+
+// TestSenders: a command with keys is a limiter's unless its row names another sender.
+func TestSenders(t *testing.T) {
+	table := NewTable()
+	for name, want := range map[string]bool{
+		"cl.throttle": true, "get": true, "watch": true, "evalsha": true, "select": true, "script|load": true, "cl.assign": true,
+		"cl.usage": false, "restore": false, "object|encoding": false, "config|get": false, "ssubscribe": false, "ping": false, "psync": false,
+	} {
+		if got := table.Named([]byte(name)).IsLimiting(); got != want {
+			t.Errorf("%s: IsLimiting is %t, want %t", name, got, want)
+		}
+	}
+}
+
+// TestTraits holds every row to what the server assumes of its traits.
+func TestTraits(t *testing.T) {
+	for _, c := range All() {
+		for rule, isBroken := range map[string]bool{
+			"only a write must persist":                        c.Has(MustPersist) && !c.Has(Write),
+			"Lengthens is for writes without DenyOOM":          c.Has(Lengthens) && (!c.Has(Write) || c.Has(DenyOOM)),
+			"Harmless is for commands that use no keys":        c.Has(Harmless) && c.Has(Write|ReadOnly),
+			"a library's decision is ours, and may lack room":  c.Has(LibraryDecision) && !(c.Has(Module) && c.Has(DenyOOM)),
+			"ChangesModules needs Debug, which its gate tests": c.Action == ChangesModules && !c.Has(Debug),
+			"MULTI and CLIENT's subcommands keep caching":      c.Has(KeepsCaching) != (c.Container == "client" || c.FullName() == "multi"),
+		} {
+			if isBroken {
+				t.Errorf("%s breaks the rule that %s", c.FullName(), rule)
+			}
+		}
+	}
+}
