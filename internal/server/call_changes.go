@@ -3,6 +3,7 @@ package server
 import (
 	"slices"
 
+	"github.com/cellserver/cellserver/internal/command"
 	"github.com/cellserver/cellserver/internal/server/argv"
 	"github.com/cellserver/cellserver/persistence"
 	"github.com/cellserver/cellserver/resp"
@@ -13,25 +14,10 @@ import (
 // is refused while the AOF fails, and its reply becomes an error if its own write is the first to fail.
 // Without an AOF, it is refused while snapshots fail.
 
-// A changeKind says when a command is such a change.
-type changeKind uint8
-
-const (
-	neverChange changeKind = iota
-	alwaysChange
-	changeOutsideScripts // in a script, the command may be part of a decision
-)
-
-// changeKinds has the changes by name. DEL resets a limit that has no policy, and RESTORE brings a key
-// that its sender is about to delete.
-var changeKinds = map[string]changeKind{
-	"cl.assign": alwaysChange, "cl.unassign": alwaysChange, "cl.reset": alwaysChange,
-	"del": changeOutsideScripts, "unlink": changeOutsideScripts,
-	"restore": changeOutsideScripts, "restore-asking": changeOutsideScripts,
-}
-
+// isChange reports whether a command is such a change. Of Redis's commands, DEL resets a limit that has no
+// policy, and RESTORE brings a key that its sender is about to delete. But in a script they may be part of a decision.
 func (c *operation) isChange(inScript bool) bool {
-	return c.change == alwaysChange || c.change == changeOutsideScripts && !inScript
+	return c.Has(command.MustPersist) && (!inScript || c.Has(command.Module))
 }
 
 func (t *transaction) hasChange() bool {

@@ -80,7 +80,9 @@ func flagged(flag command.Flags) func(*operation) bool {
 	return func(cmd *operation) bool { return cmd.Has(flag) }
 }
 
-func mayBeChange(cmd *operation) bool { return cmd.change != neverChange || cmd.Name == "exec" }
+func mayBeChange(cmd *operation) bool {
+	return cmd.Has(command.MustPersist) || cmd.Action == command.RunsQueue
+}
 
 // gatesOf returns the gates of each way that concern a command.
 func gatesOf(cmd *operation) (judges [ways][]gateJudge) {
@@ -139,9 +141,9 @@ func judgeDebug(l *loop, c *conn, cmd *operation, _ [][]byte, _ way) error {
 	if !cmd.Has(command.Debug) {
 		return nil
 	}
-	allowed, refusal := l.server.config().EnableModuleCommand, errModuleOff
-	if cmd.Name == "debug" {
-		allowed, refusal = l.server.config().EnableDebugCommand, errDebugOff
+	allowed, refusal := l.server.config().EnableDebugCommand, errDebugOff
+	if cmd.Action == command.ChangesModules {
+		allowed, refusal = l.server.config().EnableModuleCommand, errModuleOff
 	}
 	if allowed == debugForAll || allowed == debugForLocal && c.isLocal() {
 		return nil
@@ -271,19 +273,24 @@ func judgeReadOnlyScript(_ *loop, _ *conn, cmd *operation, _ [][]byte, _ way) er
 }
 
 func judgeDisk(l *loop, c *conn, cmd *operation, _ [][]byte, by way) error {
-	if l.misconfigured != nil && c.does(cmd, command.Write) || l.misconfigured == errBehindReplica && cmd.Name == "ping" {
+	if (l.misconfigured != nil && c.does(cmd, command.Write)) || (l.misconfigured == errBehindReplica && cmd.Sender == command.HealthChecks) {
 		return l.misconfigured
 	}
-	if cmd.isChange(by == byScript) || c.multi != nil && cmd.Name == "exec" && c.multi.hasChange() {
+	if cmd.isChange(by == byScript) || (c.runsQueue(cmd) && c.multi.hasChange()) {
 		return l.judgeChange(c, by)
 	}
 	return nil
 }
 
+// runsQueue reports whether a command is the EXEC of the connection's transaction.
+func (c *conn) runsQueue(cmd *operation) bool {
+	return c.multi != nil && cmd.Action == command.RunsQueue
+}
+
 // does reports whether a command has a flag, or is EXEC of a transaction that contains a command with the flag.
 func (c *conn) does(cmd *operation, flag command.Flags) bool {
-	return cmd.Has(flag) || c.multi != nil && cmd.Name == "exec" &&
-		slices.ContainsFunc(c.multi.commands, func(queued queuedCommand) bool { return queued.command.Has(flag) })
+	return cmd.Has(flag) || (c.runsQueue(cmd) &&
+		slices.ContainsFunc(c.multi.commands, func(queued queuedCommand) bool { return queued.command.Has(flag) }))
 }
 
 const errNoReplicas = argv.ReplyError("NOREPLICAS Not enough good replicas to write.")
@@ -322,7 +329,7 @@ func judgeStale(l *loop, c *conn, cmd *operation, _ [][]byte, by way) error {
 
 // queuesWithout reports whether a command is EXEC of a transaction that contains a command without the flag.
 func (c *conn) queuesWithout(cmd *operation, flag command.Flags) bool {
-	return c.multi != nil && cmd.Name == "exec" &&
+	return c.runsQueue(cmd) &&
 		slices.ContainsFunc(c.multi.commands, func(queued queuedCommand) bool { return !queued.command.Has(flag) })
 }
 
@@ -367,7 +374,7 @@ func judgeBusy(l *loop, _ *conn, cmd *operation, words [][]byte, by way) error {
 		return nil
 	case cmd.Keys.Step > 0:
 		return argv.ReplyError(errBusy)
-	case cmd.Name == "shutdown":
+	case cmd.Action == command.ShutsDown:
 		if options, ok := parseShutdown(words[1:]); ok && !options.NoSave && !options.abort {
 			return argv.ReplyError(errBusy)
 		}

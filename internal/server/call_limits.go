@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/command"
 	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/rule/calendar"
 	"github.com/cellserver/cellserver/internal/server/argv"
@@ -13,14 +14,11 @@ import (
 // cellPrefix begins redis-cell's errors, which CL.THROTTLE repeats to the letter.
 const cellPrefix = "Cell error: Store error: "
 
-// isOfRedisCell reports whether redis-cell has the command too.
-func (c *operation) isOfRedisCell() bool { return c.Name == "cl.throttle" }
-
 // errorText returns the reply for an error. Our own commands have ERR in place of redis-cell's
 // prefix. The rest stays, because the Go library looks for "Couldn't parse as integer: ". c is nil
 // for a call that was refused before it ran, whose error is final.
 func (c *operation) errorText(err error) string {
-	if reason, found := strings.CutPrefix(err.Error(), cellPrefix); found && c != nil && !c.isOfRedisCell() {
+	if reason, found := strings.CutPrefix(err.Error(), cellPrefix); found && c != nil && !c.Has(command.OfRedisCell) {
 		return "ERR " + reason
 	}
 	return err.Error()
@@ -40,7 +38,7 @@ func usage(c *operation) error {
 		arguments += " [<quantity>]"
 	}
 	text := "Usage: " + c.Name + " " + arguments
-	if c.isOfRedisCell() {
+	if c.Has(command.OfRedisCell) {
 		return argv.ReplyError(cellPrefix + text)
 	}
 	return argv.ReplyError("ERR wrong number of arguments. " + text)

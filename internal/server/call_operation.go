@@ -38,12 +38,10 @@ type handler struct {
 type operation struct {
 	command.Command
 	handler
-	aclID  acl.CommandID
-	change changeKind
-	gates  [ways][]gateJudge // those that may refuse it while they are open
+	aclID acl.CommandID
+	gates [ways][]gateJudge // those that may refuse it while they are open
 
 	fullName       string // FullName, which would allocate
-	isLimiting     bool   // see the function
 	errArity       error  // for the wrong number of arguments
 	mayAdd         bool   // to the memory of keys that are not evicted
 	sparesPolicies bool   // it changes limits by their keys, on a server with a policy file

@@ -125,7 +125,7 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, open bool) 
 	if err != nil {
 		c.noteRejection(cmd, err)
 	}
-	if err != nil && cmd != nil && cmd.Name == "exec" {
+	if err != nil && cmd != nil && cmd.Action == command.RunsQueue {
 		err = l.abort(c, err)
 	}
 	if c.multi != nil {
@@ -289,7 +289,7 @@ func (l *loop) runLooking(c *conn, cmd *operation, words [][]byte) {
 	l.answer(c, func(w *resp.Writer) {
 		l.exclusively(l.server.shards.All(), func() {
 			if refusal := l.missing(r, keysOfRequest(c, cmd, words, l.server.appendKeysToFind)); refusal != "" {
-				if cmd.Name == "exec" {
+				if cmd.Action == command.RunsQueue {
 					c.endTransaction()
 					l.unwatch(c)
 				}

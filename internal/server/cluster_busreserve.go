@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/command"
 	"github.com/cellserver/cellserver/internal/server/argv"
 )
 
@@ -76,7 +77,7 @@ func (c *conn) expireReserve() {
 
 // checkBusReserve ends a connection in the reserve that turns out to be a client's.
 func checkBusReserve(l *loop, c *conn, cmd *operation, _ [][]byte, _ way) error {
-	if !c.inReserve || cmd.FullName() == "auth" || cmd.FullName() == "cluster|bus" {
+	if !c.inReserve || cmd.Action == command.LogsIn || cmd.Action == command.EntersBus {
 		return nil
 	}
 	l.server.rejected.Add(1)

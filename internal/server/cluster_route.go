@@ -32,7 +32,7 @@ func (l *loop) requestOf(c *conn, cmd *operation, words [][]byte) (r cluster.Req
 	}
 	r.Writes = c.mayWrite(cmd)
 	r.Slot, r.Asking, r.ReadOnly, r.TLS = slot.Of(keys[0]), l.asked, c.readOnly, l.server.isTLS(c)
-	r.Moves = cmd.Name == "migrate"
+	r.Moves = cmd.Action == command.MigratesKeys
 	for _, key := range keys[1:] {
 		r.Crosses = r.Crosses || slot.Of(key) != r.Slot
 	}
@@ -42,7 +42,7 @@ func (l *loop) requestOf(c *conn, cmd *operation, words [][]byte) (r cluster.Req
 // keysOfRequest returns the keys of a command, or for EXEC those of all that it is to carry out, as
 // appendKeys finds them.
 func keysOfRequest(c *conn, cmd *operation, words [][]byte, appendKeys func([][]byte, *operation, [][]byte) [][]byte) (keys [][]byte) {
-	if cmd.Name != "exec" || c.multi == nil {
+	if !c.runsQueue(cmd) {
 		return appendKeys(nil, cmd, words)
 	}
 	for _, queued := range c.multi.commands {

@@ -177,10 +177,10 @@ var ownHandlers = map[string]handler{
 func newOperations(config *Config) *operations {
 	o := &operations{names: command.NewTable()}
 	for _, row := range command.All() {
-		cmd := &operation{Command: *row, handler: handlers[row.FullName()], fullName: row.FullName(), isLimiting: isLimiting(row)}
+		cmd := &operation{Command: *row, handler: handlers[row.FullName()], fullName: row.FullName()}
 		cmd.sparesPolicies = config.PolicyFile != "" && cmd.Has(command.Module) && cmd.Has(command.Write) &&
 			!cmd.isOnIdentity && cmd.verb == 0
-		cmd.mayAdd = mayAdd(row)
+		cmd.mayAdd = cmd.Has(command.DenyOOM | command.Lengthens)
 		cmd.errArity = argv.ReplyError(resp.WrongArity(cmd.fullName))
 		if cmd.Has(command.Module) {
 			cmd.errArity = usage(cmd)
@@ -188,10 +188,10 @@ func newOperations(config *Config) *operations {
 		if config.ConstantReply && cmd.decide != nil {
 			cmd.decide = decideConstant
 		}
-		if cmd.fullName == "del" || cmd.fullName == "unlink" {
+		if cmd.Keys.Access&command.RM != 0 { // it only removes its keys
 			cmd.handler = cmd.loggingDeletions(strings.ToUpper(cmd.fullName))
 		}
-		if cmd.change = changeKinds[row.FullName()]; cmd.change != neverChange {
+		if cmd.Has(command.MustPersist) {
 			cmd.handler = cmd.staged()
 		}
 		cmd.gates = gatesOf(cmd)

@@ -53,7 +53,7 @@ func (c *conn) endCaching(cmd *operation) {
 	if !c.tracking.caching || cmd == nil {
 		return
 	}
-	c.tracking.caching = cmd.Container == "client" || cmd.Name == "multi" || c.multi != nil
+	c.tracking.caching = cmd.Has(command.KeepsCaching) || c.multi != nil
 }
 
 // trackingOptions are the options of CLIENT TRACKING.

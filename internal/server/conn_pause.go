@@ -97,17 +97,16 @@ func (s *Server) awaitLookAround() error {
 // holdsBack reports whether the pause makes a command wait. Replicas are exempt, and monitors, which Redis treats as a kind of replica; and
 // CLUSTER BUS with the AUTH before it, for the nodes of a cluster have to talk to end the pause.
 func (l *loop) holdsBack(c *conn, cmd *operation) bool {
-	isNode := cmd.Container == "cluster" && cmd.Name == "bus" || cmd.Name == "auth" && l.server.member != nil
+	isNode := cmd.Action == command.EntersBus || (cmd.Action == command.LogsIn && l.server.member != nil)
 	return l.paused != nil && !c.monitoring && !c.follows() && !isNode && (l.paused.all || c.mayWrite(cmd))
 }
 
 // mayWrite reports whether the command may change the keyspace or reach other clients, so that a pause of writes applies to it.
 func (c *conn) mayWrite(cmd *operation) bool {
-	if cmd.Name == "exec" && c.multi != nil {
+	if c.runsQueue(cmd) {
 		return slices.ContainsFunc(c.multi.commands, func(queued queuedCommand) bool { return c.mayWrite(queued.command) })
 	}
-	runsScript := cmd.runsScript() && !cmd.Has(command.ReadOnly)
-	return cmd.Has(command.Write) || cmd.Has(command.Publishes) || runsScript
+	return cmd.Has(command.Write) || cmd.Has(command.Publishes) || cmd.isScript()
 }
 
 // awaitUnpause leaves a connection alone until the pause is over.

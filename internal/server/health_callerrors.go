@@ -12,21 +12,6 @@ import (
 
 // This file tells package health of calls and their errors, and says which of them count as failures.
 
-// isLimiting reports whether a limiter depends on a command. Logins are counted apart, by the user that
-// they name.
-func isLimiting(cmd *command.Command) bool {
-	switch cmd.FullName() {
-	case "select", "multi", "exec", "watch", "script|load", "eval", "eval_ro", "evalsha", "evalsha_ro", "cl.probe", "cl.pprobe", "cl.mprobe":
-		return true
-	case "dump", "restore", "restore-asking", "migrate": // with these, operators move keys
-		return false
-	case "type", "cl.inspect", "cl.usage": // with these, and with OBJECT and MEMORY, tools examine keys
-		return false
-	}
-	isRead := cmd.Has(command.ReadOnly) && cmd.Container == ""
-	return cmd.HasKeys() && (isRead || cmd.Has(command.Write))
-}
-
 // limitingNames has the names that are limiting commands even where the server does not know them: it
 // lacks some of Redis's, and rename-command can remove its own.
 var limitingNames = func() map[string]bool {
@@ -35,7 +20,7 @@ var limitingNames = func() map[string]bool {
 		names[name] = true
 	}
 	for _, cmd := range command.All() {
-		names[cmd.FullName()] = isLimiting(cmd)
+		names[cmd.FullName()] = cmd.IsLimiting()
 	}
 	return names
 }()
@@ -63,7 +48,7 @@ func (c *conn) userName() string {
 
 // noteCalls counts calls of a command, whether they fail or not.
 func (c *conn) noteCalls(cmd *operation, calls int) {
-	if c != nil && cmd.isLimiting {
+	if c != nil && cmd.IsLimiting() {
 		c.loop.healthTally().CountCalls(c.userName(), cmd.fullName, calls)
 	}
 }
@@ -91,7 +76,7 @@ func (c *conn) noteRejection(cmd *operation, err error) {
 	if cmd == nil {
 		return
 	}
-	if cmd.Name == "get" && err == cmd.errArity { // no limiter sends that, but a health check's "GET / HTTP/1.0" is one
+	if cmd.Has(command.HTTPMethod) && err == cmd.errArity { // no limiter sends that, but a health check's "GET / HTTP/1.0" is one
 		c.errorSource = fromHealthCheck
 	} else if err != errNoAuth { // no call succeeds without a login, so there is no share to find
 		c.noteCalls(cmd, 1)
@@ -115,7 +100,7 @@ func noteError[Text string | []byte](c *conn, cmd *operation, words [][]byte, re
 		key.Weight = health.Failure
 	case source == fromFailedScript:
 		key.Code, key.Weight = "a script's error", health.Failure
-	case key.Code == health.WrongPassword, cmd.Name == "auth": // noteLoginFailure has it
+	case key.Code == health.WrongPassword, cmd.Action == command.LogsIn: // noteLoginFailure has it
 		return
 	case key.Code == health.Moved, key.Code == health.Ask:
 		if c.multi != nil {
@@ -123,7 +108,7 @@ func noteError[Text string | []byte](c *conn, cmd *operation, words [][]byte, re
 		}
 	case isNodeTraffic(cmd, key.Code):
 		return
-	case cmd.isLimiting && source == fromServer:
+	case cmd.IsLimiting() && source == fromServer:
 		key.Weight = health.Failure
 	}
 	if s := c.loop.server; s.config().TestMode && cmd.isDecision() && !c.console {
@@ -135,19 +120,17 @@ func noteError[Text string | []byte](c *conn, cmd *operation, words [][]byte, re
 // isNodeTraffic reports whether an error is one that nodes get from each other in every restart or
 // failover. A node that keeps getting it reports its own problem, such as link_down.
 func isNodeTraffic(cmd *operation, code string) bool {
-	switch cmd.fullName {
-	case "ping": // a replica sends it before it logs in, as health checks do
+	switch cmd.Sender {
+	case command.HealthChecks:
 		return code == "NOAUTH" || code == "LOADING" || code == "MASTERDOWN"
-	case "psync", "replconf", "cluster|bus":
+	case command.Nodes:
 		return code != "NOAUTH" && code != "NOPERM"
 	}
 	return false
 }
 
 // isDecision reports whether a command is one of those on limits that an application calls.
-func (c *operation) isDecision() bool {
-	return c.isLimiting && c.Has(command.Module) && c.Name != "cl.assign" && c.Name != "cl.unassign"
-}
+func (c *operation) isDecision() bool { return c.Sender == command.Limiters && c.Has(command.Module) }
 
 // describeError quotes only the server's own errors to limiting commands. A script's text may have anything
 // in it, and other commands may quote a password.
@@ -164,7 +147,7 @@ func describeError(cmd *operation, words [][]byte, key health.ErrorKey, source e
 		e.Script = fmt.Sprintf("%.*s", shaDigits+1, words[1])
 	case key.Code == "ERR" && namesPolicy:
 		e.Remedy = "Correct the call in that client, or the server's --policy-file. CL.POLICY LIST shows the policies."
-	case key.Code == "ERR" && cmd.Name == "select":
+	case key.Code == "ERR" && cmd.Action == command.SelectsDatabase:
 		e.Remedy = "Give that client a database that exists. In a cluster, a database other than 0 needs standalone-port."
 	}
 	return e

@@ -63,7 +63,7 @@ func (c *conn) noteDenial(cmd *operation, denial *acl.Denial) {
 		return // the client asks whether this is a cluster, and any error says no
 	}
 	name, reason := cmd.fullName, badclients.Permission
-	if name == "select" {
+	if cmd.Action == command.SelectsDatabase {
 		reason = badclients.Database
 	}
 	c.noteRefusal(reason, name, c.user.Name(), func() string {
@@ -76,7 +76,7 @@ func (c *conn) noteDenial(cmd *operation, denial *acl.Denial) {
 
 // noteMissingLogin ignores commands without keys, since health checks send those without a password.
 func (c *conn) noteMissingLogin(cmd *operation) {
-	if cmd.HasKeys() || cmd.Name == "select" {
+	if cmd.HasKeys() || cmd.Action == command.SelectsDatabase {
 		c.noteRefusal(badclients.Login, "", "", func() string { return "it sends commands without logging in. Give it a password" })
 	}
 }

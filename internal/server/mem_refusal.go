@@ -1,8 +1,6 @@
 package server
 
 import (
-	"slices"
-
 	"github.com/cellserver/cellserver/internal/command"
 	"github.com/cellserver/cellserver/internal/server/argv"
 )
@@ -20,29 +18,18 @@ const (
 // fullError returns the reply for a command: ERR for those with which the libraries decide a call, and Redis's
 // for all others. After ERR, libraries that are in use would drop a charge, and not send it again.
 func fullError(cmd *operation) error {
-	switch cmd.Name {
-	case "cl.pthrottle", "cl.mthrottle", "cl.ptake", "cl.pschedule", "cl.acquire", "cl.check", "cl.mcheck", "cl.reserve":
+	if cmd.Has(command.LibraryDecision) {
 		return errNoRoomToDecide
 	}
 	return errOOM
 }
 
-// lengthens has the commands that add no key, but can make a short key a long one.
-var lengthens = []string{"expire", "pexpire", "expireat", "pexpireat", "persist", "getex"}
-
-func mayAdd(row *command.Command) bool {
-	return row.Has(command.DenyOOM) || slices.Contains(lengthens, row.FullName())
-}
-
 // isScript reports whether a command runs a script that may write.
-func (c *operation) isScript() bool { return c.Name == "eval" || c.Name == "evalsha" }
+func (c *operation) isScript() bool { return c.runsScript() && !c.Has(command.ReadOnly) }
 
-// harmless has the commands without keys that change nothing, but lack the flag ReadOnly.
-var harmless = []string{"ping", "echo", "time", "info", "select", "eval_ro", "evalsha_ro"}
-
-// isUndoable reports whether a trial can take back all that a command does, or holds it back, as it does with messages. A script
+// isUndoable reports whether all that a command does can be undone, or is held back, as messages are. A script
 // judges its commands itself.
 func (c *operation) isUndoable() bool {
 	isOnKeys := c.keyed != nil || c.decide != nil || c.Has(command.ReadOnly)
-	return isOnKeys || c.Has(command.Publishes) || c.isScript() || slices.Contains(harmless, c.Name)
+	return isOnKeys || c.Has(command.Publishes|command.Harmless) || c.isScript()
 }

@@ -82,7 +82,7 @@ func (l *loop) judgeStandalone(c *conn, cmd *operation, words [][]byte, byScript
 		return errWait // for dismissStandalone
 	case cmd.Has(command.InCluster):
 		return errNoCluster
-	case cmd.Name == "psync" || cmd.Name == "sync":
+	case cmd.Action == command.StartsReplication:
 		return errStandaloneSync
 	case l.view.Census.Moving == 0 && l.server.held.Load() == nil:
 		return nil

@@ -4,7 +4,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -101,13 +100,13 @@ func byDatabase(count func(t *stats.Totals, db int) int) func(*scrape, *stats.To
 func limiterCalls(t *stats.Totals) (probes, errors uint64) {
 	for i, c := range t.ByCommand {
 		cmd := command.All()[i]
-		// The last two decide nothing. An open console gets WRONGTYPE and MOVED from them, which
-		// must not raise an alert.
-		if !strings.HasPrefix(cmd.Name, "cl.") || cmd.Name == "cl.inspect" || cmd.Name == "cl.usage" {
+		isOurs := cmd.Group == "module" && cmd.Container == ""
+		// An open console gets WRONGTYPE and MOVED as it examines keys, which must not raise an alert.
+		if !isOurs || cmd.Sender == command.Tools {
 			continue
 		}
 		errors += c.Failed + c.Rejected
-		if strings.HasSuffix(cmd.Name, "probe") {
+		if cmd.Sender == command.Limiters && cmd.Has(command.ReadOnly) {
 			probes += c.Calls - c.Failed
 		}
 	}
