@@ -11,8 +11,8 @@ import (
 
 // A handler does the work of a command. Exactly one of its functions is set.
 type handler struct {
-	// decide answers CL.THROTTLE and commands with the same arguments and reply. The arguments are parsed before the call is
-	// sent anywhere.
+	// decide answers CL.THROTTLE and commands with the same arguments and reply. The arguments are parsed before the shard is
+	// locked.
 	decide func(e *engine.Engine, key *engine.Key, limit *gcra.Limit, quantity int64, decision *gcra.Decision) error
 	// keyed runs on the shard of the command's keys, on whichever loop the connection is, and may use the shard freely. If the
 	// keys belong to several shards, it holds them all.

@@ -19,8 +19,8 @@ const (
 	replySkipThis
 )
 
-// A conn is one client's connection. It belongs entirely to its loop, with two exceptions: a loop that executes one of its
-// calls reads version, noTouch and standalone, and a loop that holds all shards may read the connection and kill it.
+// A conn is one client's connection. It belongs to its loop, which executes all its calls. But a loop that holds all
+// shards may read any connection and kill it.
 type conn struct {
 	session
 	profile

@@ -11,7 +11,7 @@ import (
 )
 
 // This file makes commands wait for the end of a CLIENT PAUSE. No loop is blocked: a connection whose next command must wait is
-// left alone until its loop sees that the pause is over, just like a connection whose calls are with other loops.
+// left alone until its loop sees that the pause is over.
 
 // pauseClients sets a pause or extends the current one: the later end and the stricter kind win.
 func (s *Server) pauseClients(now int64, length time.Duration, all bool) {

@@ -11,7 +11,7 @@ import (
 // This file waits for replicas. A client does so with WAIT, and all changes do if sync-replicas asks for it: then their
 // replies leave when enough replicas have them.
 //
-// No loop stands still meanwhile. It leaves the connections alone, as if their calls were with other loops, and has the stream ask all
+// No loop stands still meanwhile. It holds the replies back, gives their connections no turn, and has the stream ask all
 // replicas how far they are. Each answer wakes the loops that wait.
 
 // awaitsReplicas reports whether the loop has to look at the replicas' answers.
