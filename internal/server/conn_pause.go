@@ -82,16 +82,12 @@ func (l *loop) lookAround() {
 	}
 }
 
-// awaitLookAround returns when all loops go by the server's present state, and the shards have executed
-// all calls that were accepted before; or ErrServerClosed if the loops end first. A loop must not call it.
+// awaitLookAround returns when all loops go by the server's present state, and have executed all calls
+// that they accepted before; or ErrServerClosed if the loops end first. The replies to those calls may still be
+// waiting for the AOF or for replicas. A loop must not call it.
 func (s *Server) awaitLookAround() error {
-	// When the second round comes to a shard, it has executed all calls that loops have sent it before the first.
-	for range 2 {
-		if err := s.onEachShard((*loop).lookAround); err != nil {
-			return err
-		}
-	}
-	return nil
+	// A loop takes work on its shard only between batches, and never in a busy pass, which may interrupt one.
+	return s.onEachShard((*loop).lookAround)
 }
 
 // holdsBack reports whether the pause makes a command wait. Replicas are exempt, and monitors, which Redis treats as a kind of replica; and
