@@ -1,6 +1,8 @@
 package server
 
 import (
+	"bytes"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -32,6 +34,30 @@ func TestRemovalOfAssignmentsIsLogged(t *testing.T) {
 		_, got, _ := strings.Cut(strings.TrimSpace(logged()[before:]), " * ")
 		if want := strings.Replace(row.want, "WHO", `by "ops" from `+c.LocalAddr().String(), 1); got != want {
 			t.Errorf("%s logs %q, want %q", row.commands, got, want)
+		}
+	}
+}
+
+// TestChangeOfClosedConnectionIsLogged: the line has the client's address even if the connection closes
+// between the parsing of its call and the execution, as it can while a long script interrupts the batch.
+func TestChangeOfClosedConnectionIsLogged(t *testing.T) {
+	parallel(t)
+	for _, command := range []string{"CL.ASSIGN a EXEMPT", "CL.UNASSIGN a ALL", "DEL cl:{a}"} {
+		s, logged := startLogged(t, policyFileWith(t, withPro, func(c *Config) { c.Shards = 1 }))
+		dial(t, s).expect("CL.ASSIGN a BLOCK", "OK")
+		c := dial(t, s)
+		id, _ := strconv.ParseInt(c.run("CLIENT ID"), 10, 64)
+		s.loops[0].post(&envelope{OnShard: true, Deliver: func(l *loop) {
+			b, served := l.takeBatch(), l.conns[id]
+			l.admit(b, served, bytes.Fields([]byte(command)), false, true)
+			l.close(served)
+			l.execute(b)
+		}})
+		if err := s.awaitLookAround(); err != nil {
+			t.Fatal(err)
+		}
+		if want := "from " + c.LocalAddr().String() + ":"; !strings.Contains(logged(), want) {
+			t.Errorf("%s logs no line with %q:\n%s", command, want, logged())
 		}
 	}
 }

@@ -31,8 +31,8 @@ func onIdentity(answer func(*policycmd.Service, policycmd.Call, *resp.Writer) er
 	}}
 }
 
-// logged prepares a command for the log of changes. Another loop may execute it after the socket has
-// closed, so the connection's own loop looks up the address.
+// logged prepares a command for the log of changes. It looks up the client's address at once, because
+// a busy pass may close the socket before the batch is executed. The descriptor may then be another client's.
 func (h handler) logged() handler {
 	h.parse = func(_ *Server, _ *batch, c *call) error {
 		c.conn.addresses()
