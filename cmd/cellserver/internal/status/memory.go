@@ -14,21 +14,21 @@ func checkMemory(n *node) *problem {
 	p := &problem{Kind: "memory", Remedy: "Give it more memory, and raise maxmemory if you have set it.", Page: shared.FullPage}
 	kept, keptCap := n.info.Int("kept_memory"), n.info.Int("kept_memory_cap")
 	largest := shared.DescribeLargestKept(n.info["kept_largest"], n.info.Int("kept_largest_perc"))
-	most := size(n.info.Int("maxmemory"))
+	most := describe.Size(n.info.Int("maxmemory"))
 	switch {
 	case n.refusesNewKeys() && keptCap > 0:
 		p.Kind, p.Text = "memory_full", fmt.Sprintf("is full, and refuses new keys of over an hour: %s got OOM since its start. "+
-			"Keys that it never evicts take %s of at most %s.%s", describe.Plural(n.info.Int("oom_calls"), "call"), size(kept), size(keptCap), largest)
+			"Keys that it never evicts take %s of at most %s.%s", describe.Plural(n.info.Int("oom_calls"), "call"), describe.Size(kept), describe.Size(keptCap), largest)
 	case n.refusesNewKeys():
 		p.Kind, p.Text = "memory_full", "has reached its maxmemory of "+most+" and cannot evict enough, so calls get OOM."
 	case shared.IsNearKeptCap(kept, keptCap):
-		p.Text = fmt.Sprintf("is nearly full: keys that it never evicts take %s, and from %s it refuses new ones.%s", size(kept), size(keptCap), largest)
+		p.Text = fmt.Sprintf("is nearly full: keys that it never evicts take %s, and from %s it refuses new ones.%s", describe.Size(kept), describe.Size(keptCap), largest)
 	case keptCap > 0: // the rest is short keys, which make room for each other
 		return nil
 	case n.growth("evicted_keys") > 0, n.isNearMaxMemory() && n.info.Int("evicted_keys") > 0:
 		p.Kind, p.Text = "eviction", fmt.Sprintf("has reached its maxmemory of %s and evicted %s, so callers can get more than their limit.", most, evicted(n))
 	case n.isNearMaxMemory():
-		p.Text = fmt.Sprintf("uses %s of its maxmemory of %s.", size(n.info.Int("used_memory")), most)
+		p.Text = fmt.Sprintf("uses %s of its maxmemory of %s.", describe.Size(n.info.Int("used_memory")), most)
 	default:
 		return nil
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/term"
 	"github.com/cellserver/cellserver/internal/policy/describe"
@@ -136,17 +135,17 @@ func (r report) writeNodes(out io.Writer) {
 			rows = append(rows, []string{n.name, n.Role, "?", "?", "?", "?", "?", "?"})
 			continue
 		}
-		lag, memory := "-", size(n.MemoryBytes)
+		lag, memory := "-", describe.Size(n.MemoryBytes)
 		if n.LagBytes != nil {
-			lag = size(*n.LagBytes)
+			lag = describe.Size(*n.LagBytes)
 		} else if n.Master != "" {
 			lag = "?"
 		}
 		if n.MaxMemoryBytes > 0 {
-			memory += "/" + size(n.MaxMemoryBytes)
+			memory += "/" + describe.Size(n.MaxMemoryBytes)
 		}
 		allowed, refused = allowed+n.AllowedCalls, refused+n.RefusedCalls
-		rate := scaled(n.AllowedCalls+n.RefusedCalls, 1000, "", "k", "M") + "/s"
+		rate := describe.Scaled(n.AllowedCalls+n.RefusedCalls, 1000, "", "k", "M") + "/s"
 		rows = append(rows, []string{n.name, n.Role, n.Version, lag, memory, n.Persistence, shortDigest(n.PolicyDigest), rate})
 	}
 	term.Paragraph(out, "", r.title)
@@ -156,17 +155,3 @@ func (r report) writeNodes(out io.Writer) {
 }
 
 func shortDigest(digest string) string { return cmp.Or(digest[:min(8, len(digest))], "none") }
-
-// size writes bytes in the units of INFO.
-func size(n int64) string { return scaled(n, 1024, "B", "K", "M", "G", "T") }
-
-func scaled(n int64, step float64, units ...string) string {
-	value, unit := float64(n), 0
-	for value >= step && unit+1 < len(units) {
-		value, unit = value/step, unit+1
-	}
-	if value < 10 {
-		return strings.TrimSuffix(fmt.Sprintf("%.1f", value), ".0") + units[unit]
-	}
-	return fmt.Sprintf("%.0f", value) + units[unit]
-}
