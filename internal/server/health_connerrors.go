@@ -9,6 +9,7 @@ import (
 	"net"
 
 	"github.com/cellserver/cellserver/internal/server/health"
+	"github.com/cellserver/cellserver/internal/server/problem"
 	"github.com/cellserver/cellserver/internal/server/relay"
 	"github.com/cellserver/cellserver/internal/server/stats"
 	"github.com/cellserver/cellserver/resp"
@@ -67,16 +68,16 @@ func isFailedTLSLogin(err error) bool {
 }
 
 func (s *Server) errorCounters(t *stats.Totals) []health.Counter {
-	const memory, relays = "docs/operate/memory.md", "docs/operate/high-availability.md#errors"
+	const relays = "docs/operate/high-availability.md#errors"
 	rejected, protected, refused := s.rejected.Load(), s.strangers.Load(), s.standalone.relay.Stats().Refused
 	counter := func(total int64, weight health.Weight, kind, what, remedy, page string) health.Counter {
 		return health.Counter{Total: total, Weight: weight, Error: health.Error{Kind: kind, What: what, Remedy: remedy, Page: page}}
 	}
 	return []health.Counter{
 		counter(int64(t.EvictedClients), health.Loss, "evicted_clients", "has closed a client for lack of memory",
-			"Look for clients that do not read their replies, or give it more memory.", memory+"#clients-and-scripts"),
+			problem.FindSlowClients, problem.SlowClientsPage),
 		counter(rejected-protected+refused[relay.Full], health.Failure, "clients", "has had no room for a new client",
-			"Look for a leak with CLIENT LIST, or raise maxclients.", ""),
+			problem.FreeClients, ""),
 		counter(protected, health.Failure, "login", "has kept a client out by protected mode (DENIED)", "Set requirepass.", "docs/operate/security.md"),
 		counter(refused[relay.ManyMasters]+refused[relay.Misconfigured], health.Failure, "errors",
 			"has refused a client of standalone-port", "Its log has the error.", relays),

@@ -158,7 +158,7 @@ func (r *Report) checkLogin(c *config.Config, state *State, peers []peer) {
 	if len(refusing) > 0 {
 		r.addUnless(state.IsMaster && state.Failover == Manual && c.MasterAuth == "", problem.Problem{Kind: "masterauth",
 			Text:   "cannot log in to " + firstFew(refusing, ", ") + ", which it must after a failover or a lost connection.",
-			Remedy: "Correct its masterauth and masteruser, in its file and with CONFIG SET."})
+			Remedy: problem.CorrectLogin})
 	}
 }
 

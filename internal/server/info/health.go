@@ -36,10 +36,7 @@ type Health struct {
 }
 
 func infoHealth(s *Source, _ *stats.Totals, b *strings.Builder) {
-	text := func(name, value string) {
-		value, _, _ = strings.Cut(value, ", with args") // a Redis without AUTH quotes masterauth
-		line(b, name, strings.Join(strings.Fields(value), " "))
-	}
+	text := func(name, value string) { line(b, name, problem.Quotable(value)) }
 	h := s.Health()
 	flagLine(b, "ready", len(h.NotReady) == 0)
 	for i, reason := range h.NotReady {

@@ -1,5 +1,7 @@
 package problem
 
+import "slices"
+
 // A Problem is something that an operator has to act on.
 type Problem struct {
 	Kind   string `json:"kind"`
@@ -14,11 +16,21 @@ type Problem struct {
 	AllowsRestart bool `json:"allows_restart,omitempty"`
 }
 
+// HasKind reports whether one of the problems is of that kind.
+func HasKind(problems []Problem, kind string) bool {
+	return slices.ContainsFunc(problems, func(p Problem) bool { return p.Kind == kind })
+}
+
 // The thresholds are those of the alerts.
 const (
 	NearlyFull           = 0.9
 	MaxClockOffsetMillis = 5000
 )
+
+// isNearlyFull takes a limit of 0 as none.
+func isNearlyFull(used, limit int64) bool {
+	return limit > 0 && float64(used) > NearlyFull*float64(limit)
+}
 
 // The values of master_link_cause in INFO health, which say why a replica does not follow its master.
 const (

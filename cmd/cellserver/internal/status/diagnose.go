@@ -9,53 +9,41 @@ import (
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
 	"github.com/cellserver/cellserver/internal/policy/describe"
+	shared "github.com/cellserver/cellserver/internal/server/problem"
 	"github.com/cellserver/cellserver/internal/slot"
 )
 
 // problems returns those of the whole group first, since they explain many of the others.
 func (g group) problems() []problem {
-	found := g.outages()
 	majority := g.checkMajority()
-	for _, p := range []*problem{majority, g.checkMasters(), g.checkSlots(), g.checkList(), g.checkPolicies()} {
-		if p != nil {
-			found = append(found, *p)
-		}
-	}
+	found := append(g.outages(), present(majority, g.checkMasters(), g.checkSlots(), g.checkList(), g.checkPolicies())...)
 	for _, n := range g {
 		for _, p := range g.problemsOf(n, majority != nil) {
 			p.Node, p.Text = cmp.Or(n.member.Address, n.address), n.name+" "+p.Text
-			found = append(found, *p)
+			found = append(found, p)
 		}
 	}
-	if slices.ContainsFunc(found, func(p problem) bool { return p.Kind == "masterauth" }) { // that node is the refused client
+	if shared.HasKind(found, "masterauth") { // that node is the refused client
 		return slices.DeleteFunc(found, func(p problem) bool { return p.Kind == "login" })
 	}
 	return found
 }
 
-// problemsOf leaves out what merely follows from a wrong password or a lost majority.
-func (g group) problemsOf(n *node, lacksMajority bool) (found []*problem) {
+// problemsOf adds what only an observer can see to the node's own problems. It leaves out what merely
+// follows from a wrong password or a lost majority.
+func (g group) problemsOf(n *node, lacksMajority bool) []problem {
 	if !n.answers() {
-		return []*problem{g.whySilent(n)}
+		return present(g.whySilent(n))
 	}
-	found = ownProblems(n)
-	for _, check := range append(slices.Clip(nodeChecks), g.checkLag) {
-		if p := check(n); p != nil && !hasKind(found, p.Kind) {
-			found = append(found, p)
-		}
-	}
+	found := slices.Concat(present(checkProduct(n), checkView(n)), n.problems(), present(g.checkLag(n)))
 	var effects []string
-	if lacksMajority || hasKind(found, "behind_replica") {
+	if lacksMajority || shared.HasKind(found, "behind_replica") {
 		effects = []string{"not_ready"}
 	}
-	if hasKind(found, "masterauth") || hasKind(found, "holds_out") || hasKind(found, "old_node") {
+	if shared.HasKind(found, "masterauth") || shared.HasKind(found, "holds_out") || shared.HasKind(found, "old_node") {
 		effects = []string{"not_ready", "cut_off", "link_down"}
 	}
-	return slices.DeleteFunc(found, func(p *problem) bool { return slices.Contains(effects, p.Kind) })
-}
-
-func hasKind(problems []*problem, kind string) bool {
-	return slices.ContainsFunc(problems, func(p *problem) bool { return p.Kind == kind })
+	return slices.DeleteFunc(found, func(p problem) bool { return slices.Contains(effects, p.Kind) })
 }
 
 func (g group) whySilent(n *node) *problem {
@@ -101,10 +89,7 @@ func (g group) checkMajority() *problem {
 	if len(g.where((*node).isMember)) < 2 || g.leader() != nil || !hasSuspects && !allTell {
 		return nil
 	}
-	p := &problem{Kind: "no_leader",
-		Text:   fmt.Sprintf("The nodes that answer (%d of %d) have no leader, so their calls fail.", len(g.where((*node).survives)), len(g)),
-		Remedy: "An election takes a few seconds. If this lasts, start or reconnect the missing nodes, or recover without them.",
-		Page:   "docs/operate/runbooks.md#recovering-a-lost-majority"}
+	p := new(shared.NoLeader(fmt.Sprintf("The nodes that answer (%d of %d)", len(g.where((*node).survives)), len(g))))
 	g.adviseTakeover(p)
 	return p
 }
@@ -135,15 +120,10 @@ func (g group) checkSlots() *problem {
 	for _, n := range g {
 		missing -= n.member.Slots
 	}
-	switch {
-	case missing <= 0 || !g.has((*node).isMember):
+	if missing <= 0 || !g.has((*node).isMember) {
 		return nil
-	case missing == slot.Count:
-		return &problem{Kind: "slots", Text: "No master has slots: the cluster has not formed, or this node has not joined it.",
-			Remedy: "Start all nodes, and ask each of them. If this node has lost its dir, only the others know the cluster.", Page: "docs/operate/cluster.md#creating-a-cluster"}
 	}
-	return &problem{Kind: "slots", Text: "No master has " + describe.Number(int64(missing)) + " of the slots, so calls on their keys fail.",
-		Remedy: "Give them to a node.", Page: "docs/operate/runbooks.md#a-lost-master-without-a-replica"}
+	return new(shared.UnownedSlots(missing))
 }
 
 // checkList finds that a node has never joined. It goes by the number of nodes, since cluster-nodes may
@@ -158,10 +138,8 @@ func (g group) checkList() *problem {
 	if len(listed) <= len(g) || !g.has(func(n *node) bool { return n.member.Slots > 0 }) {
 		return nil
 	}
-	text := fmt.Sprintf("The cluster has only %d of the %d nodes in cluster-nodes.", len(g), len(listed))
-	listed = slices.DeleteFunc(listed, func(address string) bool { return g.has(func(n *node) bool { return n.member.Address == address }) })
-	return &problem{Kind: "not_joined", Text: text, Page: "docs/operate/cluster.md#the-list-of-nodes",
-		Remedy: "Start the missing node. If it is running, ask it why with --url for " + strings.Join(listed, " or ") + ". If it is gone for good, correct the list and restart a node."}
+	missing := slices.DeleteFunc(slices.Clone(listed), func(address string) bool { return g.has(func(n *node) bool { return n.member.Address == address }) })
+	return new(shared.NotJoined(len(g), len(listed), strings.Join(missing, " or ")))
 }
 
 func (g group) checkPolicies() *problem {
@@ -177,8 +155,7 @@ func (g group) checkPolicies() *problem {
 	for _, digest := range slices.Sorted(maps.Keys(names)) {
 		parts = append(parts, shortDigest(digest)+" on "+strings.Join(names[digest], ", "))
 	}
-	return &problem{Kind: "policies_differ", Text: "The nodes have different policy files: " + strings.Join(parts, "; ") + ".",
-		Remedy: "Give all nodes the same file. For its digest, run: cellserver check FILE", Page: "docs/reference/policies.md#changing-the-file"}
+	return new(shared.PoliciesDiffer(strings.Join(parts, "; ")))
 }
 
 // notes returns what is worth knowing, but may be meant so or be over.
@@ -190,9 +167,9 @@ func (g group) notes() []string {
 				notes = append(notes, n.name+" "+text)
 			}
 		}
-		evictions := evictionNote(n)
-		add(evictions != "", evictions)
-		add(n.info.Int("evicted_clients") > 0 && checkEvictedClients(n) == nil && !hasKind(ownProblems(n), "evicted_clients"),
+		problems := n.problems()
+		add(n.info.Int("evicted_keys") > 0 && !shared.HasKind(problems, "eviction"), evictionNote(n))
+		add(n.info.Int("evicted_clients") > 0 && !shared.HasKind(problems, "evicted_clients"),
 			"has closed "+describe.Plural(n.info.Int("evicted_clients"), "client")+" for lack of memory since its start.")
 		add(n.info["diverged_file"] != "", "may have had changes that its master lacks, and has set its keys aside in "+n.info["diverged_file"]+
 			". See docs/operate/runbooks.md#keys-that-were-set-aside")
@@ -202,8 +179,16 @@ func (g group) notes() []string {
 			add(true, note)
 		}
 	}
-	if len(g) == 1 && g[0].isLoneMaster() && !hasKind(ownProblems(g[0]), "no_failover") {
+	if len(g) == 1 && g[0].isLoneMaster() && !shared.HasKind(g[0].problems(), "no_failover") {
 		notes = append(notes, g[0].name+" has no replica, so nobody can take over from it.")
 	}
 	return notes
+}
+
+func evictionNote(n *node) string {
+	m, state := n.memory(), "has room now, but"
+	if m.IsNearlyFull() {
+		state = "has reached its maxmemory, and"
+	}
+	return state + " has evicted " + m.DescribeEvicted(n.info.Int("evicted_keys")) + " since its start."
 }

@@ -141,11 +141,11 @@ func TestOneSentinelWithAQuorumIsEnough(t *testing.T) {
 }
 
 func TestEvictedKeysAreNamed(t *testing.T) {
-	got := evicted(&node{info: remote.Info{"evicted_keys": "10", "evicted_budgets": "2", "evicted_tickets": "3",
+	got := evictionNote(&node{info: remote.Info{"evicted_keys": "10", "evicted_budgets": "2", "evicted_tickets": "3",
 		"last_evicted_budget": `bans of policy "login"`, "last_evicted_budget_perc": "62", "last_evicted_other_perc": "0",
 		"last_evicted_other": `keys named "otp:*"`}})
 	const want = `10 keys (2 with a ban or a budget, lately bans of policy "login", with 62% of the evictable memory; 5 short-lived, lately keys named "otp:*"; 3 with a ticket)`
-	if got != want {
+	if got != "has room now, but has evicted "+want+" since its start." {
 		t.Error(got)
 	}
 }

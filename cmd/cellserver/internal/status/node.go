@@ -83,17 +83,6 @@ func (n *node) rate(field string) int64 {
 	return int64(math.Round(float64(n.growth(field)) / n.readAt.Sub(n.beforeAt).Seconds()))
 }
 
-// failingFile names what the node cannot write, or returns "".
-func (n *node) failingFile() string {
-	switch {
-	case n.info["aof_last_write_status"] == "err", n.info["aof_last_bgrewrite_status"] == "err":
-		return "AOF"
-	case n.info["rdb_last_bgsave_status"] == "err":
-		return "snapshot"
-	}
-	return ""
-}
-
 // A group is all nodes of a cluster, or a master with its replicas.
 type group []*node
 

@@ -91,7 +91,7 @@ func (g group) rowOf(n *node) row {
 
 func persistence(n *node) string {
 	switch {
-	case n.failingFile() != "":
+	case n.disk().FailingFile() != "":
 		return "fails"
 	case n.info["aof_enabled"] == "1":
 		return "aof"

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/cellserver/cellserver/cmd/cellserver/internal/remote"
+	shared "github.com/cellserver/cellserver/internal/server/problem"
 )
 
 // checkQuorum goes by the answers of the URL's Sentinels to CKQUORUM. One that has a quorum is enough,
@@ -15,7 +16,7 @@ func checkQuorum(answers []error) (problems []problem, notes []string) {
 	}
 	for _, err := range answers {
 		if remote.Code(err) == "NOQUORUM" {
-			return []problem{{Kind: "no_failover", Text: withCause("The Sentinels are too few to agree on a failover", err.Error()),
+			return []problem{{Kind: "no_failover", Text: shared.WithCause("The Sentinels are too few to agree on a failover", err.Error()),
 				Remedy: "Start the missing Sentinels, and check that they reach the master and each other.",
 				Page:   "docs/operate/replication.md#failover-with-sentinel"}}, nil
 		}
