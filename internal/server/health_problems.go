@@ -12,6 +12,7 @@ import (
 	"github.com/cellserver/cellserver/internal/consensus"
 	"github.com/cellserver/cellserver/internal/policy/describe"
 	"github.com/cellserver/cellserver/internal/server/health"
+	"github.com/cellserver/cellserver/internal/server/info"
 	"github.com/cellserver/cellserver/internal/server/problem"
 	"github.com/cellserver/cellserver/internal/server/stats"
 	"github.com/cellserver/cellserver/internal/slot"
@@ -33,7 +34,8 @@ func (s *Server) healthState() health.State {
 	t := s.stats.Collect()
 	state := health.State{
 		Clients: s.clients(), Counters: s.errorCounters(t),
-		Kinds: s.problemKinds(t), RetiredPasswords: s.passwords.Retired(), Policies: s.policies.Drift.Own(),
+		Facts: s.problemFacts(t), Group: s.groupFacts(),
+		RetiredPasswords: s.passwords.Retired(), Policies: s.policies.Drift.Own(),
 	}
 	if view := s.view.Load(); view != nil {
 		state.IsMaster, state.Failover, state.Peers = view.Census.Own > 0, health.ByCluster, s.clusterPeers(view)
@@ -71,29 +73,45 @@ func (s *Server) oldNodeProblems() []problem.Problem {
 	return []problem.Problem{{Kind: "old_node", Text: text + ".", Remedy: consensus.OldNodeRemedy, Page: "docs/operate/upgrading.md#skipping-releases"}}
 }
 
-// problemKinds has what cellserver status finds in INFO, which it must be able to do for older releases
-// too. TestStatusAgreesWithCalls compares the two.
-func (s *Server) problemKinds(t *stats.Totals) (kinds []string) {
-	add := func(kind string, when bool) {
-		if when {
-			kinds = append(kinds, kind)
-		}
+func (s *Server) problemFacts(t *stats.Totals) problem.Facts {
+	files := s.store.Status()
+	replicas, _ := s.replicas.count(0)
+	f := problem.Facts{
+		Disk: problem.Disk{
+			HasAOF: files.AOF.Enabled, AOFFails: files.AOF.Err != nil,
+			RewriteFails: files.AOF.Stats.LastRewriteFail != nil, SnapshotFails: files.Snapshots.Failed,
+		},
+		IsLoading: files.Loading.Active, NotReady: s.obstacles(), Memory: s.memoryFacts(t),
+		Clients: int64(s.clients() - replicas), MaxClients: int64(s.config().MaxClients),
+		PolicyFileFails: s.policies.Status().LoadFailed, ClockOffsetMillis: s.clock.Offset().Milliseconds(),
+		Now: problem.Counts{OOMCalls: int64(t.OutOfMemoryReplies), EvictedKeys: int64(t.Engine.Evicted), EvictedClients: int64(t.EvictedClients)},
 	}
-	c, link, files := s.config(), s.status().link, s.store.Status()
-	memory := s.memoryProblemKind(t)
-	add("not_ready", len(s.obstacles()) > 0)
-	add("disk", files.Snapshots.Failed || files.AOF.Err != nil || files.AOF.Stats.LastRewriteFail != nil)
-	add("link_down", link != nil && !link.IsUp())
-	add(memory, memory != "")
-	add("clients", float64(s.clients()) > problem.NearlyFull*float64(c.MaxClients))
-	add("policy_file", s.policies.Status().LoadFailed)
-	add("policies_differ", len(s.policies.Drift.Differing()) > 0)
-	add("clock", s.clock.Offset().Abs().Milliseconds() > problem.MaxClockOffsetMillis)
+	if files.AOF.Err != nil {
+		f.Disk.AOFError = files.AOF.Err.Error()
+	}
+	if link := s.status().link; link != nil {
+		f.DownLink = info.DownLink(s.follower.Status(link))
+	}
+	return f
+}
+
+func (s *Server) memoryFacts(t *stats.Totals) problem.Memory {
+	m := s.maxmemory.Report()
+	return problem.Memory{
+		UsedBytes: m.UsedBytes, MaxBytes: s.config().MaxMemoryBytes, IsFull: m.Kept.IsFull,
+		KeptBytes: m.Kept.Bytes, KeptCapBytes: m.Kept.CapBytes, LargestKept: problem.Share(m.Kept.Largest),
+		EvictedBudgets: int64(t.Engine.EvictedBudgets), EvictedTickets: int64(t.Engine.EvictedTickets),
+		LastEvictedBudget: problem.Share(m.LastEvictedBudget), LastEvictedOther: problem.Share(m.LastEvicted),
+	}
+}
+
+func (s *Server) groupFacts() problem.Group {
+	g := problem.Group{DifferingNodes: len(s.policies.Drift.Differing())}
 	if view := s.view.Load(); view != nil {
-		add("slots", view.Census.Served < slot.Count)
-		add("no_leader", len(view.Nodes()) > 1 && !s.member.KnowsLeader())
+		g.LacksLeader = len(view.Nodes()) > 1 && !s.member.KnowsLeader()
+		g.UnownedSlots, g.FailedSlots = slot.Count-view.Census.Assigned, view.Census.Assigned-view.Census.Served
 	}
-	return kinds
+	return g
 }
 
 func nodeName(n *cluster.Node) string {
@@ -150,22 +168,4 @@ func (s *Server) hearReplicaProfile(from *replica, profile string) (own string) 
 		s.policies.Drift.Hear(name, s.health.Hear(name, profile))
 	}
 	return s.health.ProfileForReplica()
-}
-
-// memoryProblemKind returns that of the server's problem with its memory, or "".
-func (s *Server) memoryProblemKind(t *stats.Totals) string {
-	kept, most := s.maxmemory.Kept(), s.config().MaxMemoryBytes
-	switch {
-	case kept.IsFull:
-		return "memory_full"
-	case problem.IsNearKeptCap(kept.Bytes, kept.CapBytes):
-		return "memory"
-	case kept.CapBytes > 0: // the rest is short keys, which make room for each other
-		return ""
-	case most == 0 || float64(s.maxmemory.UsedBytes()) <= problem.NearlyFull*float64(most):
-		return ""
-	case t.Engine.Evicted > 0:
-		return "eviction"
-	}
-	return "memory"
 }

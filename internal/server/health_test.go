@@ -37,3 +37,15 @@ func TestRestartedReplicaSaysThatItHasKeys(t *testing.T) {
 		}
 	})
 }
+
+func TestInfoHasWholeProblemsAtOnce(t *testing.T) {
+	parallel(t)
+	c := dial(t, startServer(t, nil))
+	c.expectPart("INFO health", "whole_problems:1")
+	c.expect("CONFIG SET min-replicas-to-write 1", "OK")
+	c.expectPart("INFO health", `problem0:{\"kind\":\"not_ready\",\"text\":\"is not ready: changes are refused: too few replicas follow.\",\"remedy\":\"If that`)
+	c.expect("CONFIG SET min-replicas-to-write 0", "OK")
+	if got := c.run("INFO health"); strings.Contains(got, "problem0") {
+		t.Errorf("the problem is over, but INFO says %s", got)
+	}
+}

@@ -162,9 +162,9 @@ func (r *Report) checkLogin(c *config.Config, state *State, peers []peer) {
 	}
 }
 
-// kindsOfGroup has what cellserver status finds by comparing INFO. Like that, it goes by the shortest
-// list of nodes, since the others may be outdated.
-func kindsOfGroup(own *profile, peers []peer) (kinds []string) {
+// checkList finds that a node has never joined. Like cellserver status, it goes by the shortest list of
+// nodes, since the others may be outdated.
+func (r *Report) checkList(own *profile, peers []peer) {
 	listed := own.ListedNodes
 	for _, p := range peers {
 		if p.profile == nil {
@@ -174,8 +174,7 @@ func kindsOfGroup(own *profile, peers []peer) (kinds []string) {
 			listed = min(listed, p.ListedNodes)
 		}
 	}
-	if listed > len(peers)+1 {
-		kinds = append(kinds, "not_joined")
+	if joined := len(peers) + 1; listed > joined {
+		r.OfGroup = append(r.OfGroup, problem.NotJoined(joined, listed, "its address"))
 	}
-	return kinds
 }

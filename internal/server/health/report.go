@@ -12,7 +12,9 @@ import (
 
 // A Report is what one node knows.
 type Report struct {
-	Problems []problem.Problem // those that the other fields of INFO do not show
+	Problems []problem.Problem // which may name clients, users and callers
+	Public   []problem.Problem // its other problems, which tell no more than the other fields of INFO
+	OfGroup  []problem.Problem // those that it shares with other nodes, which are public too
 	Notes    []string          // each follows the node's name
 	Kinds    []string          // of all its problems, sorted
 }
@@ -79,7 +81,7 @@ func (f *finding) text(now time.Duration, hidesNames bool) string {
 // Summarized returns the report for a user who must not learn of other clients, users or callers.
 func (r Report) Summarized() Report {
 	const remedy = "For the details, ask as a user that may run CL.TOP, such as support."
-	brief := Report{Kinds: r.Kinds}
+	brief := Report{Public: r.Public, OfGroup: r.OfGroup, Kinds: r.Kinds}
 	for _, p := range r.Problems {
 		summary := problem.Problem{Kind: p.Kind, Text: summaryOf(p.Kind) + ".", Remedy: remedy, Page: "docs/operate/security.md#permissions"}
 		if !slices.Contains(brief.Problems, summary) {

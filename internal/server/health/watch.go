@@ -76,8 +76,10 @@ type State struct {
 
 	Counters []Counter
 
+	Facts problem.Facts // without Before, which the Watch knows
+	Group problem.Group
+
 	Problems         []problem.Problem // to report as they are
-	Kinds            []string          // of the problems that the other fields of INFO show
 	RetiredPasswords []string          // each a user's name, a space and a hash
 }
 
@@ -92,6 +94,7 @@ type Watch struct {
 	heard   map[string]heardProfile
 	totals  map[string]int64 // of the counters
 	history history
+	counts  recentCounts
 }
 
 // Report returns what holds now.
@@ -108,6 +111,8 @@ func (w *Watch) evaluateState(state *State) (r Report, own *profile, peers []pee
 	peers = w.withProfiles(state.Peers, now)
 	w.collect(now)
 	findings := w.history.findings(now)
+	facts := state.Facts
+	facts.Before = w.counts.before(now)
 	w.mu.Unlock()
 	own = &profile{
 		Version: version.Number, Policies: state.Policies,
@@ -129,8 +134,10 @@ func (w *Watch) evaluateState(state *State) (r Report, own *profile, peers []pee
 		r.checkSuccessor(state, peers)
 		r.compare(own, state, peers)
 	}
-	r.Kinds = slices.Concat(state.Kinds, kindsOfGroup(own, peers))
-	for _, p := range r.Problems {
+	r.Public, r.Kinds = facts.Judge(r.Problems)
+	r.OfGroup = state.Group.Judge()
+	r.checkList(own, peers)
+	for _, p := range slices.Concat(r.Problems, r.OfGroup) {
 		r.Kinds = append(r.Kinds, p.Kind)
 	}
 	slices.Sort(r.Kinds)
@@ -171,6 +178,7 @@ func (w *Watch) sample(state *State) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.collect(now)
+	w.counts.add(state.Facts.Now, now)
 	if w.totals == nil {
 		w.totals = map[string]int64{}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/cellserver/cellserver/internal/replication"
 	"github.com/cellserver/cellserver/internal/replication/revision"
 	"github.com/cellserver/cellserver/internal/server/health"
+	"github.com/cellserver/cellserver/internal/server/masterlink"
 	"github.com/cellserver/cellserver/internal/server/problem"
 	"github.com/cellserver/cellserver/internal/server/stats"
 )
@@ -43,10 +45,9 @@ func infoHealth(s *Source, _ *stats.Totals, b *strings.Builder) {
 		text(fmt.Sprint("not_ready", i), reason)
 	}
 	line(b, "problem_kinds", strings.Join(h.Kinds, ","))
-	for i, p := range h.Problems {
-		encoded, _ := json.Marshal(p) // it has only strings and a flag
-		line(b, fmt.Sprint("problem", i), string(encoded))
-	}
+	flagLine(b, "whole_problems", true) // a node of 1.1.0 leaves those of problem.Facts to the reader
+	problemLines(b, "problem", slices.Concat(h.Problems, h.Public))
+	problemLines(b, "group_problem", h.OfGroup) // apart, or a reader of all nodes would show them once for each
 	for i, note := range h.Notes {
 		text(fmt.Sprint("note", i), note)
 	}
@@ -54,9 +55,9 @@ func infoHealth(s *Source, _ *stats.Totals, b *strings.Builder) {
 	if err := s.Persistence().AOF.Err; err != nil {
 		text("aof_error", err.Error())
 	}
-	if master := s.Replication().Master; master != nil && !master.IsUp && master.Failure != nil {
-		text("master_link_error", master.Failure.Error())
-		line(b, "master_link_cause", linkCause(master.Failure))
+	if link := DownLink(s.Replication().Master); link != nil && link.Error != "" {
+		text("master_link_error", link.Error)
+		line(b, "master_link_cause", link.Cause)
 	}
 	flagLine(b, "snapshots_enabled", len(s.Config().Save) > 0)
 	flagLine(b, "budgets_at_risk", h.BudgetsAtRisk)
@@ -85,6 +86,25 @@ func infoHealth(s *Source, _ *stats.Totals, b *strings.Builder) {
 	if h.DivergedFile != "" {
 		text("diverged_file", h.DivergedFile)
 	}
+}
+
+func problemLines(b *strings.Builder, prefix string, problems []problem.Problem) {
+	for i, p := range problems {
+		encoded, _ := json.Marshal(p) // it has only strings and a flag
+		line(b, fmt.Sprint(prefix, i), string(encoded))
+	}
+}
+
+// DownLink describes the link to a master, or returns nil if there is none or it is up.
+func DownLink(master *masterlink.Status) *problem.DownLink {
+	if master == nil || master.IsUp {
+		return nil
+	}
+	link := &problem.DownLink{Master: net.JoinHostPort(master.Host, fmt.Sprint(master.Port)), IsCopying: master.IsCopying}
+	if master.Failure != nil {
+		link.Error, link.Cause = master.Failure.Error(), linkCause(master.Failure)
+	}
+	return link
 }
 
 // linkCause sorts the reasons why a replica cannot follow its master by their remedy.

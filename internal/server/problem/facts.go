@@ -187,7 +187,7 @@ func (f *Facts) checkPolicyFile() *Problem {
 
 func (f *Facts) checkClock() *Problem {
 	offset := max(f.ClockOffsetMillis, -f.ClockOffsetMillis)
-	if offset <= MaxClockOffsetMillis {
+	if offset <= maxClockOffsetMillis {
 		return nil
 	}
 	return &Problem{Kind: "clock", Text: "decides by a time that differs from its machine's clock by " + describe.Wait(offset) + ".",

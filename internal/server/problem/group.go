@@ -10,6 +10,31 @@ import (
 // This file has the problems of a whole cluster, or of a master with its replicas. Their texts are whole
 // sentences. Each node tells what it can see of them, and cellserver status what it sees by comparing all nodes.
 
+// Group is what one node can see of the others. The zero value has no problem.
+type Group struct {
+	LacksLeader    bool
+	UnownedSlots   int
+	FailedSlots    int // whose master has failed
+	DifferingNodes int // that have had another policy file for a while
+}
+
+// Judge returns at most one problem of each kind.
+func (g Group) Judge() (found []Problem) {
+	if g.LacksLeader {
+		found = append(found, NoLeader("The nodes that this one reaches"))
+	}
+	if g.UnownedSlots > 0 {
+		found = append(found, UnownedSlots(g.UnownedSlots))
+	} else if g.FailedSlots > 0 {
+		found = append(found, Problem{Kind: "slots", Text: "Calls on " + describe.Plural(int64(g.FailedSlots), "slot") + " fail, because a master is down.",
+			Remedy: "If that lasts, restart the master, or have a replica take over.", Page: "docs/operate/runbooks.md#no-replica-takes-over"})
+	}
+	if g.DifferingNodes > 0 {
+		found = append(found, PoliciesDiffer("this node's differs from that of "+describe.Plural(int64(g.DifferingNodes), "other node")))
+	}
+	return found
+}
+
 // NoLeader takes the nodes that lack one, as the subject of a sentence in the plural.
 func NoLeader(nodes string) Problem {
 	return Problem{Kind: "no_leader", Text: nodes + " have no leader, so their calls fail.",

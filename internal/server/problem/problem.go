@@ -6,7 +6,7 @@ import "slices"
 type Problem struct {
 	Kind   string `json:"kind"`
 	Node   string `json:"node,omitempty"`
-	Text   string `json:"text"` // from a server, it continues a sentence that begins with the node's name
+	Text   string `json:"text"` // of one server, it continues a sentence that begins with the node's name
 	Remedy string `json:"remedy"`
 	Page   string `json:"page,omitempty"` // of the manual
 
@@ -23,13 +23,13 @@ func HasKind(problems []Problem, kind string) bool {
 
 // The thresholds are those of the alerts.
 const (
-	NearlyFull           = 0.9
-	MaxClockOffsetMillis = 5000
+	nearlyFull           = 0.9
+	maxClockOffsetMillis = 5000
 )
 
 // isNearlyFull takes a limit of 0 as none.
 func isNearlyFull(used, limit int64) bool {
-	return limit > 0 && float64(used) > NearlyFull*float64(limit)
+	return limit > 0 && float64(used) > nearlyFull*float64(limit)
 }
 
 // The values of master_link_cause in INFO health, which say why a replica does not follow its master.

@@ -77,6 +77,10 @@ func TestProblems(t *testing.T) {
 		{ofB: remote.Info{"not_ready0": "stalled"}, kinds: "not_ready", text: "stalled"},
 		{ofB: remote.Info{"clock_offset_ms": "-5001"}, kinds: "clock"},
 		{ofB: remote.Info{"connected_clients": "10", "maxclients": "10"}, kinds: "clients"},
+		{ofB: remote.Info{"whole_problems": "1", "refuses_new_keys": "1", "evicted_clients": "3"}},
+		{ofB: remote.Info{"whole_problems": "1", "problem0": `{"kind":"disk","text":"is reworded."}`}, kinds: "disk", text: "b is reworded."},
+		{ofB: remote.Info{"whole_problems": "1", "policy_digest": "12", "group_problem0": `{"kind":"policies_differ"}`}, kinds: "policies_differ"},
+		{ofB: remote.Info{"problem0": `{"kind":"policy_file"}`, "policy_last_load_status": "err", "clock_offset_ms": "9000"}, kinds: "policy_file clock"},
 		{ofB: remote.Info{"cellserver_version": ""}, kinds: "not_cellserver"},
 	} {
 		g := threeNodes(t, row.flags)

@@ -3,7 +3,10 @@
 // It finds the nodes, reads INFO from all of them at once, and does so again a second later for the rates.
 // The problems follow from those readings alone, without I/O. Nodes get only INFO and CLUSTER NODES.
 //
-// INFO health has the causes that a server knows, its errors of the last minute, and how it differs from
-// other nodes. For some problems it has only the kind, so this package finds and words those from the fields of
-// INFO. A Redis, as during a migration, lacks that section. A cellserver before the last release is reported as unreadable.
+// A node judges its own state, and sends each problem whole in INFO health. This package adds what only an
+// observer of several nodes can see, such as a node that is down, replaced or behind. That includes the problems
+// of the whole group, of which each node's group_problem fields have only a part.
+//
+// For a node that does not say whole_problems:1, this package reads the facts from INFO and has package problem
+// judge them. That is a node of 1.1.0, or a Redis during a migration. An older cellserver is reported as unreadable.
 package status

@@ -5,7 +5,7 @@ import (
 	shared "github.com/cellserver/cellserver/internal/server/problem"
 )
 
-// facts reads from INFO what package problem judges.
+// facts reads from INFO what package problem judges, for a Redis or a node of 1.1.0. Later nodes judge themselves.
 func (n *node) facts() *shared.Facts {
 	f := &shared.Facts{
 		Disk: n.disk(), IsLoading: n.info["loading"] == "1", NotReady: n.info.List("not_ready"), Memory: n.memory(),

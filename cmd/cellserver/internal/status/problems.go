@@ -19,6 +19,9 @@ func (n *node) problems() (found []problem) {
 		}
 		found = append(found, p)
 	}
+	if n.info["whole_problems"] == "1" {
+		return found
+	}
 	judged, _ := n.facts().Judge(found)
 	return append(found, judged...)
 }

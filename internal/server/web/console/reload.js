@@ -3,13 +3,16 @@ import { ask } from "./api.js";
 import { $, el, show } from "./dom.js";
 import { server } from "./server.js";
 
+const invalidFilePage = "docs/reference/policies.md#changing-the-file";
+
 let isDenied = false; // each further try would be an entry in ACL LOG
 
 // askForProblem returns nothing for an invalid file, of which only the log has the details.
 async function askForProblem() {
   try {
     const { reply } = await ask(["INFO", "health"], { Quoted: false });
-    return [...reply.matchAll(/^problem\d+:(.*)$/gm)].map(([, encoded]) => JSON.parse(encoded)).find(({ kind }) => kind === "policy_file");
+    const problems = [...reply.matchAll(/^problem\d+:(.*)$/gm)].map(([, encoded]) => JSON.parse(encoded));
+    return problems.find(({ kind, page }) => kind === "policy_file" && page !== invalidFilePage);
   } catch (error) {
     isDenied = error.isDenied;
   }
