@@ -99,9 +99,9 @@ func (s *Server) memoryFacts(t *stats.Totals) problem.Memory {
 	m := s.maxmemory.Report()
 	return problem.Memory{
 		UsedBytes: m.UsedBytes, MaxBytes: s.config().MaxMemoryBytes, IsFull: m.Kept.IsFull,
-		KeptBytes: m.Kept.Bytes, KeptCapBytes: m.Kept.CapBytes, LargestKept: problem.Share(m.Kept.Largest),
+		KeptBytes: m.Kept.Bytes, KeptCapBytes: m.Kept.CapBytes, LargestKept: m.Kept.Largest,
 		EvictedBudgets: int64(t.Engine.EvictedBudgets), EvictedTickets: int64(t.Engine.EvictedTickets),
-		LastEvictedBudget: problem.Share(m.LastEvictedBudget), LastEvictedOther: problem.Share(m.LastEvicted),
+		LastEvictedBudget: m.LastEvictedBudget, LastEvictedOther: m.LastEvicted,
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/internal/server/masterlink"
 	"github.com/cellserver/cellserver/internal/server/nodelist"
 	"github.com/cellserver/cellserver/internal/server/policycmd"
+	"github.com/cellserver/cellserver/internal/server/problem"
 	"github.com/cellserver/cellserver/internal/server/process"
 	"github.com/cellserver/cellserver/internal/server/stats"
 	"github.com/cellserver/cellserver/internal/server/storage"
@@ -61,21 +62,15 @@ type Memory struct {
 	Exceeded, Exceeding time.Duration // over maxmemory: in all, and since it last began
 
 	Kept                           Kept
-	LastEvicted, LastEvictedBudget Share // what has lost a key, and its part of the memory for keys then
+	LastEvicted, LastEvictedBudget problem.Share // what has lost a key, and its part of the memory for keys then
 }
 
 // Kept describes the memory that volatile-short never frees. Under other policies, it has only IsFull.
 type Kept struct {
 	Bytes    int64
-	CapBytes int64 // from which new keys of long limits are refused; 0: there is none
-	IsFull   bool  // new keys are refused now
-	Largest  Share // of the kept keys; known only near the cap
-}
-
-// A Share is the part of some memory that a limit or a kind of key has.
-type Share struct {
-	Name    string
-	Percent int // 0: not known
+	CapBytes int64         // from which new keys of long limits are refused; 0: there is none
+	IsFull   bool          // new keys are refused now
+	Largest  problem.Share // of the kept keys; known only near the cap
 }
 
 // Replication is a server's place among masters and replicas.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/engine"
-	"github.com/cellserver/cellserver/internal/server/info"
+	"github.com/cellserver/cellserver/internal/server/problem"
 )
 
 // This file tells the log and INFO what is being evicted.
@@ -15,7 +15,7 @@ import (
 // An evictionWarning is about one sort of loss.
 type evictionWarning struct {
 	logging, naming interval
-	last            atomic.Pointer[info.Share]
+	last            atomic.Pointer[problem.Share]
 }
 
 // An interval holds the uptime from which something is due again.
@@ -31,7 +31,7 @@ func (w *evictionWarning) note(e *engine.Engine, isBudget bool, uptime time.Dura
 	if !w.naming.isDue(uptime, 10*time.Millisecond) {
 		return false
 	}
-	last := &info.Share{Name: e.DescribeEvicted(isBudget)}
+	last := &problem.Share{Name: e.DescribeEvicted(isBudget)}
 	if share, isKnown := e.EvictedShare(isBudget); isKnown {
 		last.Percent = max(1, int(math.Round(100*share)))
 	}
@@ -39,11 +39,11 @@ func (w *evictionWarning) note(e *engine.Engine, isBudget bool, uptime time.Dura
 	return w.logging.isDue(uptime, time.Minute)
 }
 
-func (w *evictionWarning) evicted() info.Share {
+func (w *evictionWarning) evicted() problem.Share {
 	if last := w.last.Load(); last != nil {
 		return *last
 	}
-	return info.Share{}
+	return problem.Share{}
 }
 
 func (w *evictionWarning) describe() string {

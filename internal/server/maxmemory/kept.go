@@ -16,7 +16,7 @@ import (
 // A keptWatch finds out what takes the kept memory, while that is near its cap. Only WatchKept may use
 // the fields below largest.
 type keptWatch struct {
-	largest atomic.Pointer[info.Share] // nil: there is room, or no sample yet
+	largest atomic.Pointer[problem.Share] // nil: there is room, or no sample yet
 
 	samples   chan engine.KeptSample // which the shards were asked for; nil: none were
 	sampledAt keptState
@@ -79,7 +79,7 @@ func (w *keptWatch) nameLargest() {
 		samples[i] = <-w.samples
 	}
 	name, share := engine.LargestKept(samples)
-	w.largest.Store(&info.Share{Name: name, Percent: int(math.Round(100 * share))})
+	w.largest.Store(&problem.Share{Name: name, Percent: int(math.Round(100 * share))})
 	w.samples = nil
 }
 
