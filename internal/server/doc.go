@@ -30,6 +30,9 @@
 // sorts a batch by shard, and locks one shard at a time, only to decide. It reads, parses, formats the usual replies and writes
 // without a lock, so loops seldom meet. A connection's calls on one shard are executed in order, and all are answered in order.
 //
+// So a shard's figures, hooks and eviction state are not its loop's: they are in its partition (package partition), which goes
+// with the shard's lock. Package maxmemory makes room in the partitions, and says what a full server has no room for (mem_undo.go).
+//
 // A command over several shards (DEL of many keys, RENAME, DBSIZE) takes the shards it needs and runs as one step, which is how it
 // stays as atomic as in Redis (loop.exclusively). Sending a part to each shard and adding up the answers would be cheaper, but other
 // clients could see half of the command done.
@@ -87,8 +90,9 @@
 //
 // # Counters
 //
-// Each loop counts for itself and publishes its counters once per batch, before the replies leave. INFO adds up what the
-// loops have published, without stopping them: see stats.go and package stats. Package observe explains what is counted.
+// Each loop counts for itself and publishes its counters once per batch, before the replies leave. Whoever has used a shard
+// publishes that shard's figures. INFO adds all this up, without stopping a loop: see stats.go and package stats. Package
+// observe explains what is counted.
 //
 // # Limits
 //

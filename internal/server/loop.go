@@ -16,6 +16,9 @@ import (
 // A loop looks after one shard of the keyspace, owns the connections assigned to it, and does all their work in passes:
 //
 //	deliver messages -> read every ready connection once -> parse -> execute -> write replies -> sweep -> wait
+//
+// Other goroutines may only post to it, wake it and use its atomics, or look at its connections while they have all shards.
+// What belongs to a shard is in its [partition.Partition], since every loop decides on every shard.
 type loop struct {
 	execution // the commands that it is executing
 	roster

@@ -26,7 +26,7 @@ func (s *Server) makeSockets() *sockmem.Set {
 		SpareFiles: func() int { return s.config().MaxClients - s.clients() - s.standalone.relay.Len() },
 		Uptime:     s.clock.Uptime,
 		Evicted: func(connections int, bytes, budget int64) {
-			s.loops[0].published.Use(func(r *observe.Record) { r.EvictedClients += uint64(connections) })
+			s.stats.Loops[0].Use(func(r *observe.Record) { r.EvictedClients += uint64(connections) })
 			if now := s.clock.Uptime(); now >= warningDue {
 				warningDue = now + socketWarningEvery
 				s.log.Warning("Evicting clients: the kernel's socket buffers take %d bytes, and the memory limit leaves %d for them. "+

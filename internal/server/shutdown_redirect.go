@@ -64,8 +64,8 @@ func (s *Server) redirectClients(ctx context.Context, expectsMore bool) {
 
 // redirections returns how many commands have been answered with MOVED.
 func (s *Server) redirections() (count uint64) {
-	for _, l := range s.loops {
-		l.published.Use(func(r *observe.Record) { count += r.Errors["MOVED"] })
+	for _, published := range s.stats.Loops {
+		published.Use(func(r *observe.Record) { count += r.Errors["MOVED"] })
 	}
 	return count
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/config"
@@ -64,7 +65,7 @@ func TestEvictionRestsAtTheShortKeysShare(t *testing.T) {
 // TestFullStartSparesCallersWhoKeepCalling: a server that has loaded too much does not know yet who they are.
 func TestFullStartSparesCallersWhoKeepCalling(t *testing.T) {
 	for _, policy := range []string{config.VolatileShort, "volatile-ttl"} {
-		t.Run(policy, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { // MakeRoom never runs out of time
 			const loaded, callers = 10_000, 20
 			r := newRig(t, policy, 1)
 			r.add("otp:%d", 0, loaded, short)
@@ -72,13 +73,13 @@ func TestFullStartSparesCallersWhoKeepCalling(t *testing.T) {
 			for n := range 2000 {
 				for caller := 0; n%10 == 0 && caller < callers; caller++ {
 					if r.call(fmt.Sprint("otp:", caller), short) {
-						t.Fatalf("caller %d was freed after %d new keys", caller, n)
+						t.Fatalf("%s: caller %d was freed after %d new keys", policy, caller, n)
 					}
 				}
 				r.call(fmt.Sprint("otp:", loaded+n), short)
 			}
 			if evicted := r.stats().Evicted; evicted < 3000 {
-				t.Errorf("only %d keys were evicted", evicted)
+				t.Errorf("%s: only %d keys were evicted", policy, evicted)
 			}
 		})
 	}
