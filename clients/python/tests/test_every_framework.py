@@ -197,6 +197,15 @@ def test_on_refusal_may_leave_the_usual_refusal(site):
     assert 43_000 < int(answer["Retry-After"]) < 43_300
 
 
+# FastAPI's dependency and the throttle leave the body to their frameworks.
+@pytest.mark.parametrize("name", [n for n in SITES if not n.startswith(("fastapi", "drf"))])
+def test_the_usual_refusal_is_json_if_the_client_accepts_that(site):
+    call = site(Limit("none", "0/1d"))
+    assert call()["Content-Type"] == "application/problem+json"
+    answer = call(headers=[("Accept", "text/html")])
+    assert (answer.status, answer.body) == (429, b"Quota Exceeded\n")
+
+
 def test_a_limit_that_fails_closed_answers_503(name, unreachable):
     answer = SITES[name]((unreachable, Limit("login", "1/1d", fail="closed")), {})()
     assert (answer.status, answer["Cache-Control"]) == (503, "no-store")

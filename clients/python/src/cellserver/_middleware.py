@@ -4,12 +4,13 @@ import asyncio
 import inspect
 import logging
 from collections.abc import Awaitable, Callable, Iterable, Mapping, MutableMapping, Sequence
-from typing import Any
+from typing import Any, cast
 from uuid import uuid4
 from weakref import WeakKeyDictionary
 
 from ._decision import Decision, Limit, Policy, Refused, validate_limits
-from ._keys import UNKNOWN, ClientAddress, Header, is_builtin, is_empty, peer_is_gone
+from ._http import add_headers, refusal
+from ._keys import UNKNOWN, ClientAddress, Header, header_lines, is_builtin, is_empty, peer_is_gone
 from ._limiter import Key, Limiter
 from ._reservation import Reservation
 from ._triples import EXEMPT, make_triples
@@ -244,3 +245,21 @@ def decisions_in(entries: MutableMapping[str, Any]) -> list[Decision]:
     """Return the list of decisions in a scope or an environ, to which each limit appends."""
     decisions: list[Decision] = entries.setdefault(DECISIONS, [])
     return decisions
+
+
+def usual_refusal[Response](
+    make: Callable[..., Response], request: Any, decision: Decision
+) -> Response:
+    """Return a refusal without the quota's headers. `make` is Flask's or Django's class for it."""
+    headers, body = refusal(decision, header_lines(request, "accept"))
+    return make(body, status=decision.status_code, headers=headers)
+
+
+def answer_refused[Response](
+    make: Callable[..., Response], request: Any, decisions: list[Decision], error: Refused
+) -> Response:
+    """Add the refusal that a view has raised to the request's decisions, and answer with all."""
+    decisions.append(error.decision)
+    response = usual_refusal(make, request, error.decision)
+    add_headers(cast(Any, response).headers, decisions, refused=True)
+    return response

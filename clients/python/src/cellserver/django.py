@@ -15,8 +15,8 @@ from django.http import HttpRequest, HttpResponse, StreamingHttpResponse
 from django.http.response import HttpResponseBase
 
 from ._decision import Decision, Refused
-from ._http import add_headers, refusal
-from ._keys import ClientAddress, header_lines
+from ._http import add_headers
+from ._keys import ClientAddress
 from ._limiter import Limiter
 from ._middleware import (
     REQUIRED,
@@ -28,8 +28,10 @@ from ._middleware import (
     OnRefusalAttribute,
     RequestLimits,
     Settings,
+    answer_refused,
     awaited,
     decisions_in,
+    usual_refusal,
 )
 from ._reservation import Reservation
 
@@ -75,11 +77,7 @@ def reserve[Result](
 
 def refusal_response(request: HttpRequest, error: Refused) -> HttpResponse:
     """Return the 429 or 503 for Refused."""
-    decisions = decisions_of(request)
-    decisions.append(error.decision)
-    response = _usual_refusal(request, error.decision)
-    add_headers(response.headers, decisions, refused=True)
-    return response
+    return answer_refused(HttpResponse, request, decisions_of(request), error)
 
 
 class RateLimitMiddleware:
@@ -152,7 +150,7 @@ class _Limited:
         response: HttpResponseBase | None
         response = settings.resolved(settings.own_refusal(self._request, decision))
         if response is None:
-            response = _usual_refusal(self._request, decision)
+            response = usual_refusal(HttpResponse, self._request, decision)
         add_headers(response.headers, self._decisions, refused=True)
         return response
 
@@ -252,11 +250,6 @@ class _Outermost(_Limited):
         if isinstance(response, HttpResponseBase):
             self._settings.notice_cors(response.headers)
         return super().after(response)
-
-
-def _usual_refusal(request: HttpRequest, decision: Decision) -> HttpResponse:
-    headers, body = refusal(decision, header_lines(request, "accept"))
-    return HttpResponse(body, status=decision.status_code, headers=headers)
 
 
 def _decorated(view: Any, start: Callable[[HttpRequest], _Limited]) -> Any:

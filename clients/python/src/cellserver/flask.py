@@ -5,13 +5,13 @@ from contextlib import ExitStack
 from functools import partial, wraps
 from typing import Any, cast
 
-from flask import Blueprint, Flask, Response, after_this_request, current_app, request
+from flask import Blueprint, Flask, after_this_request, current_app, request
 from werkzeug.wrappers import Response as AnyResponse
 
 from ._closing import closing
 from ._decision import Decision, Refused
-from ._http import add_headers, refusal
-from ._keys import ClientAddress, header_lines
+from ._http import add_headers
+from ._keys import ClientAddress
 from ._limiter import Limiter
 from ._middleware import (
     Cost,
@@ -19,7 +19,9 @@ from ._middleware import (
     OnRefusal,
     RequestLimits,
     Settings,
+    answer_refused,
     decisions_in,
+    usual_refusal,
 )
 
 __all__ = ["limit_requests", "rate_limit", "refusal_response", "reserve"]
@@ -124,9 +126,7 @@ def reserve(
 
 def refusal_response(error: Refused) -> AnyResponse:
     """Answer Refused with 429 or 503: `app.register_error_handler(Refused, refusal_response)`."""
-    decisions = decisions_in(request.environ)
-    decisions.append(error.decision)
-    return _with_headers(_usual_refusal(error.decision), decisions, refused=True)
+    return answer_refused(current_app.response_class, request, decisions_in(request.environ), error)
 
 
 def _this_request() -> Any:
@@ -174,7 +174,10 @@ def _refuse(settings: Settings, decision: Decision) -> AnyResponse:
     except Exception:  # such as abort(429)
         after_this_request(partial(_with_headers, decisions=decisions, refused=True))
         raise
-    response = _usual_refusal(decision) if own is None else current_app.make_response(own)
+    if own is None:
+        response = usual_refusal(current_app.response_class, request, decision)
+    else:
+        response = current_app.make_response(own)
     if response.status_code == 200 and not _names_status(own):
         response.status_code = decision.status_code
     return _with_headers(response, decisions, refused=True)
@@ -184,11 +187,6 @@ def _names_status(value: object) -> bool:
     if isinstance(value, tuple):
         return isinstance(value[1], int | str)
     return isinstance(value, AnyResponse)
-
-
-def _usual_refusal(decision: Decision) -> Response:
-    headers, body = refusal(decision, header_lines(request, "accept"))
-    return current_app.response_class(body, decision.status_code, headers)
 
 
 def _with_headers[Reply: AnyResponse](
