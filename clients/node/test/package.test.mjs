@@ -122,7 +122,7 @@ const programs = {
 }
 
 // It is too large for the tools that every build of the package installs.
-const WORKERD = 'workerd@1.20260426.1'
+const WORKERD = 'workerd@1.20270101.1'
 const workerdConfig = port => `using Workerd = import "/workerd/workerd.capnp";
   const config :Workerd.Config = (
     services = [
