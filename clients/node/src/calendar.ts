@@ -6,7 +6,10 @@ const IRREGULAR_WORDS = new Map((
   + 'IN LHI MDT MET MST McMurdo NSW NZ PDT PRC PST ROC ROK SU UCT US UTC WET au es of'
 ).split(' ').map(word => [word.toLowerCase(), word]))
 
-/** Divides time into the days, weeks, months or years of a time zone. */
+/**
+ * Divides time into the days, weeks, months or years of a time zone. It does without Temporal, which
+ * conda-forge's Node 26 lacks, as do Cloudflare Workers with an older compatibility date.
+ */
 export class Calendar {
   /** Whether this process can count in the zone. */
   readonly zoneIsKnown: boolean
