@@ -68,7 +68,7 @@ var languages = []language{
 		libraries: []library{
 			{name: "jedis", version: "8.0.2", pin: "<artifactId>jedis</artifactId>\n      <version>", resp3: true},
 			{name: "lettuce", version: "7.9.0", pin: "<artifactId>lettuce-core</artifactId>\n      <version>", resp3: true},
-			{name: "redisson", version: "4.8.0", pin: "<artifactId>redisson</artifactId>\n      <version>", resp3: true},
+			{name: "redisson", version: "4.9.0", pin: "<artifactId>redisson</artifactId>\n      <version>", resp3: true},
 		},
 	},
 	{
