@@ -241,6 +241,42 @@ def takes(function: Any, arguments: int) -> bool:
     return True
 
 
+class Limiting[Application]:
+    """The arguments of RateLimitMiddleware, for ASGI and for WSGI."""
+
+    def __init__(
+        self,
+        app: Application,
+        limiter: Limiter = REQUIRED,
+        limits: RequestLimits = REQUIRED,
+        *,
+        key: KeyFunction | None = None,
+        address: ClientAddress | None = None,
+        on_refusal: OnRefusal | None = None,
+    ) -> None:
+        self.app = app
+        self._settings = Settings(limiter, limits, key, address, on_refusal)
+
+
+class Reserving[Application](Limiting[Application]):
+    """The arguments of ReserveMiddleware, for ASGI and for WSGI."""
+
+    def __init__(
+        self,
+        app: Application,
+        limiter: Limiter,
+        limits: RequestLimits,
+        *,
+        cost: Cost = None,
+        key: KeyFunction | None = None,
+        address: ClientAddress | None = None,
+        on_refusal: OnRefusal | None = None,
+    ) -> None:
+        super().__init__(app, limiter, limits, key=key, address=address, on_refusal=on_refusal)
+        self._settings.validate_estimate(cost)
+        self._cost = cost
+
+
 def decisions_in(entries: MutableMapping[str, Any]) -> list[Decision]:
     """Return the list of decisions in a scope or an environ, to which each limit appends."""
     decisions: list[Decision] = entries.setdefault(DECISIONS, [])

@@ -9,20 +9,8 @@ from typing import Any
 
 from ._decision import Decision, Refused
 from ._http import EXPOSE_HEADERS, header_changes, refusal
-from ._keys import ClientAddress, header_lines
-from ._limiter import Limiter
-from ._middleware import (
-    DECISIONS,
-    REQUIRED,
-    RESERVATION,
-    Cost,
-    KeyFunction,
-    OnRefusal,
-    RequestLimits,
-    Settings,
-    awaited,
-    decisions_in,
-)
+from ._keys import header_lines
+from ._middleware import DECISIONS, RESERVATION, Limiting, Reserving, awaited, decisions_in
 
 __all__ = ["RateLimitMiddleware", "ReserveMiddleware", "refusal_response"]
 
@@ -37,7 +25,7 @@ _ABSENT = sentinel("_ABSENT")
 _ENCODED_NAMES = {name: name.lower().encode() for name in (*EXPOSE_HEADERS, "Cache-Control")}
 
 
-class RateLimitMiddleware:
+class RateLimitMiddleware(Limiting[_Application]):
     """Limits HTTP requests and WebSocket handshakes, and adds the headers to each response.
 
     `limits` may be a function of the scope, which exempts a request by returning an empty list.
@@ -45,19 +33,6 @@ class RateLimitMiddleware:
     `on_refusal(scope, decision)` may return an ASGI application, such as Starlette's Response. The
     application finds the request's decisions in `scope["cellserver.decisions"]`.
     """
-
-    def __init__(
-        self,
-        app: _Application,
-        limiter: Limiter = REQUIRED,
-        limits: RequestLimits = REQUIRED,
-        *,
-        key: KeyFunction | None = None,
-        address: ClientAddress | None = None,
-        on_refusal: OnRefusal | None = None,
-    ) -> None:
-        self.app = app
-        self._settings = Settings(limiter, limits, key, address, on_refusal)
 
     async def __call__(self, scope: _Message, receive: _Receive, send: _Send) -> None:
         if scope["type"] not in ("http", "websocket"):
@@ -109,28 +84,13 @@ class RateLimitMiddleware:
             _pass_up(inner, scope, passed)
 
 
-class ReserveMiddleware(RateLimitMiddleware):
+class ReserveMiddleware(Reserving[_Application], RateLimitMiddleware):
     """Takes estimates and places before the application runs, and settles when it has ended.
 
     The application reports the cost to `scope["cellserver.reservation"]`. `cost` replaces the
     limits' estimates, and may be a function of the scope. The other arguments are those of
     RateLimitMiddleware.
     """
-
-    def __init__(
-        self,
-        app: _Application,
-        limiter: Limiter,
-        limits: RequestLimits,
-        *,
-        cost: Cost = None,
-        key: KeyFunction | None = None,
-        address: ClientAddress | None = None,
-        on_refusal: OnRefusal | None = None,
-    ) -> None:
-        super().__init__(app, limiter, limits, key=key, address=address, on_refusal=on_refusal)
-        self._settings.validate_estimate(cost)
-        self._cost = cost
 
     async def _limit(
         self, scope: _Message, inner: _Message, receive: _Receive, send: _Send

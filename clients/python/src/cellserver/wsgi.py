@@ -8,25 +8,15 @@ from typing import Any
 from ._closing import closing
 from ._decision import Decision
 from ._http import header_changes, refusal, with_changes
-from ._keys import ClientAddress, header_lines
-from ._limiter import Limiter
-from ._middleware import (
-    REQUIRED,
-    RESERVATION,
-    Cost,
-    KeyFunction,
-    OnRefusal,
-    RequestLimits,
-    Settings,
-    decisions_in,
-)
+from ._keys import header_lines
+from ._middleware import RESERVATION, Limiting, Reserving, decisions_in
 
 __all__ = ["RateLimitMiddleware", "ReserveMiddleware"]
 
 _Application = Callable[..., Iterable[bytes]]
 
 
-class RateLimitMiddleware:
+class RateLimitMiddleware(Limiting[_Application]):
     """Limits requests, and adds the headers to each response.
 
     `limits` may be a function of the environ, which exempts a request by returning an empty list.
@@ -34,19 +24,6 @@ class RateLimitMiddleware:
     `on_refusal(environ, decision)` may return a WSGI application, such as Werkzeug's Response. The
     application finds the request's decisions in `environ["cellserver.decisions"]`.
     """
-
-    def __init__(
-        self,
-        app: _Application,
-        limiter: Limiter = REQUIRED,
-        limits: RequestLimits = REQUIRED,
-        *,
-        key: KeyFunction | None = None,
-        address: ClientAddress | None = None,
-        on_refusal: OnRefusal | None = None,
-    ) -> None:
-        self.app = app
-        self._settings = Settings(limiter, limits, key, address, on_refusal)
 
     def __call__(
         self, environ: dict[str, Any], start_response: Callable[..., Any]
@@ -85,28 +62,13 @@ class RateLimitMiddleware:
         return [] if environ["REQUEST_METHOD"] == "HEAD" else [body]
 
 
-class ReserveMiddleware(RateLimitMiddleware):
+class ReserveMiddleware(Reserving[_Application], RateLimitMiddleware):
     """Takes estimates and places before the application runs, and settles when its response ends.
 
     The application reports the cost to `environ["cellserver.reservation"]`. `cost` replaces the
     limits' estimates, and may be a function of the environ. The other arguments are those of
     RateLimitMiddleware.
     """
-
-    def __init__(
-        self,
-        app: _Application,
-        limiter: Limiter,
-        limits: RequestLimits,
-        *,
-        cost: Cost = None,
-        key: KeyFunction | None = None,
-        address: ClientAddress | None = None,
-        on_refusal: OnRefusal | None = None,
-    ) -> None:
-        super().__init__(app, limiter, limits, key=key, address=address, on_refusal=on_refusal)
-        self._settings.validate_estimate(cost)
-        self._cost = cost
 
     def __call__(
         self, environ: dict[str, Any], start_response: Callable[..., Any]
