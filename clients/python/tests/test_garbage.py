@@ -32,9 +32,11 @@ def collect_at_starts(monkeypatch):
         start(thread)
 
     gc.collect()
+    gc.freeze()  # a walk over the heap of all tests could use up the second that closing has
     gc.disable()
     yield lambda: monkeypatch.setattr(threading.Thread, "start", collect_and_start)
     gc.enable()
+    gc.unfreeze()
     assert stuck == [False], "the collection waited for a lock of the thread that waited for it"
 
 
