@@ -28,7 +28,7 @@
 //
 // # Jobs
 //
-// A [Job] moves ranges of slots at once, as CLUSTER MIGRATESLOTS and CLUSTER MIGRATION do. For each batch of slots the target first takes in
+// A [Job] moves ranges of slots at once, as CLUSTER MIGRATION does. For each batch of slots the target first takes in
 // copies of all keys, while the source answers nobody about them, and then becomes the owner by one entry. Until then the source has lost
 // nothing: if anything goes wrong, it just goes on. An entry that comes late, from an attempt that was given up, has no effect, for it names the
 // entry with which its attempt began.

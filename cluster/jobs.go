@@ -61,7 +61,7 @@ func (t *Topology) jobOf(slot int) *Job {
 	return nil
 }
 
-// begin adds jobs, all or none.
+// begin adds jobs, all or none. CLUSTER MIGRATION asks for one at a time, but a stored entry may have several.
 func (t *Topology) begin(c *Change) error {
 	for _, job := range c.Jobs {
 		if t.Job(job.ID) != nil {

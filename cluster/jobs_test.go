@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"testing"
@@ -40,6 +41,25 @@ func TestJob(t *testing.T) {
 	}
 	if job := topology.Job("j"); job.State != Done || job.Started != 6 || job.Updated != 7 || topology.NextJob(idA) != nil {
 		t.Errorf("%+v", job)
+	}
+}
+
+// TestStoredEntryWithSeveralJobs: the source does them in their order.
+func TestStoredEntryWithSeveralJobs(t *testing.T) {
+	entry := fmt.Sprintf(`{"Action":"begin","By":%[1]q,"Time":5,"Jobs":[
+		{"ID":"j","From":%[1]q,"To":%[2]q,"Slots":[{"First":0,"Last":9}]},
+		{"ID":"k","From":%[1]q,"To":%[3]q,"Slots":[{"First":10,"Last":19}]}]}`, idA, idB, idC)
+	var begin Change
+	if err := json.Unmarshal([]byte(entry), &begin); err != nil {
+		t.Fatal(err)
+	}
+	topology := apply(t, threeMasters(t), begin)
+	for _, want := range []string{"j to <b>: [{0 9}]", "k to <c>: [{10 19}]"} {
+		job := topology.NextJob(idA)
+		if job == nil || short(fmt.Sprintf("%s to %s: %v", job.ID, job.To, job.Slots)) != want {
+			t.Fatalf("the next job is %+v, want %s", job, want)
+		}
+		topology = apply(t, topology, Change{Action: End, Job: job.ID})
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
-// TestLimitsHoldWhileSlotsMove: CLUSTER MIGRATESLOTS moves slots back and forth while clients use up the limits of their keys. Each key admits as
+// TestLimitsHoldWhileSlotsMove: CLUSTER MIGRATION moves slots back and forth while clients use up the limits of their keys. Each key admits as
 // many calls as if nothing moved, and no client sees an error.
 func TestLimitsHoldWhileSlotsMove(t *testing.T) {
 	testenv.SkipUnlessAll(t)
@@ -74,17 +74,15 @@ func TestLimitsHoldWhileSlotsMove(t *testing.T) {
 func moveByJobs(t testing.TB, pair []*harness.Process, slots, times int) {
 	t.Helper()
 	for i := range times {
-		from, to := harness.GoRedis(t, pair[i%2], nil), harness.GoRedis(t, pair[1-i%2], nil)
-		id, err := to.Do(t.Context(), "CLUSTER", "MYID").Text()
-		if err == nil {
-			err = from.Do(t.Context(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, slots-1, "NODE", id).Err()
-		}
-		if err != nil {
+		to := harness.GoRedis(t, pair[1-i%2], nil)
+		status := func() string { return fmt.Sprint(to.Do(t.Context(), "CLUSTER", "MIGRATION", "STATUS", "ALL").Val()) }
+		harness.WaitFor(t, "the target knows that it has given the slots away", func() bool { return t.Failed() || strings.Count(status(), "completed") == i })
+		if err := to.Do(t.Context(), "CLUSTER", "MIGRATION", "IMPORT", 0, slots-1).Err(); err != nil {
 			t.Error(err)
 			return
 		}
 		harness.Eventually(t, "the slots have moved", 5*harness.Patience, func() bool {
-			jobs := fmt.Sprint(to.Do(t.Context(), "CLUSTER", "MIGRATION", "STATUS", "ALL").Val())
+			jobs := status()
 			if strings.Contains(jobs, "failed") {
 				t.Error(jobs)
 			}

@@ -227,7 +227,7 @@ func failOverUnderLoad(t testing.TB) (times []time.Duration) {
 	return times
 }
 
-// TestCallsWhileSlotsMove: CLUSTER MIGRATESLOTS moves slots with many keys. All arrive, and no call on them fails.
+// TestCallsWhileSlotsMove: CLUSTER MIGRATION moves slots with many keys. All arrive, and no call on them fails.
 func TestCallsWhileSlotsMove(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()

@@ -131,7 +131,7 @@ func TestFullNodesOfCluster(t *testing.T) {
 		t.Errorf("the slot has left room for only %d keys", staying.Acknowledged-before)
 	}
 	source := harness.GoRedis(t, nodes[1], nil)
-	if err := source.Do(t.Context(), "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", id(nodes[0])).Err(); err != nil {
+	if err := harness.GoRedis(t, nodes[0], nil).Do(t.Context(), "CLUSTER", "MIGRATION", "IMPORT", 0, 0).Err(); err != nil {
 		t.Fatal(err)
 	}
 	jobs := func() string {

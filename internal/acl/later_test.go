@@ -21,6 +21,9 @@ func TestLaterRules(t *testing.T) {
 		"+@array +@json +@geo":                   "-@all +@geo +@array +@json",
 		"+@array -@json":                         "-@all +@array -@json",
 		"+@array -@write":                        "-@all",
+		"+@all -cluster|migrateslots":            "+@all -cluster|migrateslots",
+		"+cluster|getslotmigrations":             "-@all +cluster|getslotmigrations",
+		"+cluster|cancelslotmigrations":          "-@all +cluster|cancelslotmigrations",
 		"-hexpire +@all":                         "+@all",
 	} {
 		s := newStore()

@@ -323,7 +323,7 @@ func TestKeysDoNotMoveToFailingAOF(t *testing.T) {
 			t.Error("the target would confirm the keys of a slot job")
 		}
 		target := idsOf(m.nodes)[1]
-		m.source.expect(fmt.Sprintf("CLUSTER MIGRATESLOTS SLOTSRANGE %d %[1]d NODE %s", m.slot, target), "OK")
+		beginJob(t, m.nodes[0], m.nodes[1], fmt.Sprint(m.slot, m.slot))
 		repair()
 		eventually(t, "the slot has moved", func() bool { return m.nodes[1].view.Load().Owner(m.slot).ID == target })
 		if countInAOF(m.nodes[1], "cl:{bar}") == 0 {

@@ -40,7 +40,7 @@ func TestAcknowledgedKeysAreInAOF(t *testing.T) {
 						t.Errorf("the replica has acknowledged %s without writing it", key)
 					}
 
-					from.expect(fmt.Sprintf("CLUSTER MIGRATESLOTS SLOTSRANGE %d %[1]d NODE %s", number, ids[1]), "OK")
+					beginJob(t, source, target, fmt.Sprint(number, number))
 					eventually(t, "the slot has moved", func() bool { return owner(source) == ids[1] && owner(target) == ids[1] })
 					if countInAOF(target, key) == 0 {
 						t.Errorf("the target owns %s without having written it", key)

@@ -116,7 +116,7 @@ func TestStringsMoveWithTheirSlot(t *testing.T) {
 				t.Fatal("the keys have changed")
 			}
 		}
-		a.expect("CLUSTER MIGRATESLOTS SLOTSRANGE 5061 5061 NODE "+ids[1], "OK")
+		beginJob(t, nodes[0], nodes[1], "5061 5061")
 		expectAt(b, a)
 
 		a.expect("CLUSTER SETSLOT 5061 IMPORTING "+ids[1], "OK")
@@ -141,12 +141,13 @@ func TestLimitsOnlyTarget(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		started := 0
 		nodes := startCluster(t, 2, 0, func(c *Config) { started++; c.LimitsOnly = started == 2 })
-		a, b, ids := dial(t, nodes[0]), dial(t, nodes[1]), idsOf(nodes)
+		a, b := dial(t, nodes[0]), dial(t, nodes[1])
 		limits, mixed := storeLimits(t, a, "{baz}"), storeMixed(t, a, "{bar}") // slots 4813 and 5061
 		moved, kept := contentsOf(a, limits), contentsOf(a, mixed)
-		a.expect("CLUSTER MIGRATESLOTS SLOTSRANGE 4813 4813 NODE "+ids[1]+" SLOTSRANGE 5061 5061 NODE "+ids[1], "OK")
-		const failed = `*"state" "failed" "message" "the target cannot keep the strings: it has limits-only, and key *{bar}plain*`
-		eventually(t, "the job fails", func() bool { return fits(failed, b.run("CLUSTER GETSLOTMIGRATIONS")) })
+		beginJob(t, nodes[0], nodes[1], "4813 4813")
+		beginJob(t, nodes[0], nodes[1], "5061 5061")
+		const failed = `*"state" "failed" "last_error" "the target cannot keep the strings: it has limits-only, and key *{bar}plain*`
+		eventually(t, "the job fails", func() bool { return fits(failed, b.run("CLUSTER MIGRATION STATUS ALL")) })
 		expectOwnKeys(t, nodes)
 		eventually(t, "each node serves its slot", func() bool { return contentsOf(b, limits) == moved && contentsOf(a, mixed) == kept })
 	})

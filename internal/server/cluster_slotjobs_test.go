@@ -24,7 +24,30 @@ func idsOf(nodes []*Server) (ids []string) {
 	return ids
 }
 
-// TestSlotJobsRefused: Valkey's and Redis's refusals in their words.
+// beginJob has a target import ranges of slots, such as "0 19". It returns when the source knows of the job too.
+func beginJob(t *testing.T, source, target *Server, ranges string) {
+	t.Helper()
+	reply := dial(t, target).run("CLUSTER MIGRATION IMPORT " + ranges)
+	if len(reply) != 42 {
+		t.Fatalf("importing %s: got %s, want an ID in quotes", ranges, reply)
+	}
+	eventually(t, "the source knows of the job", func() bool {
+		current, _ := source.member.Map()
+		return current.Job(strings.Trim(reply, `"`)) != nil
+	})
+}
+
+// beginJobInMap is beginJob for the slots up to last, and for a target that has yielded, which answers no command.
+func beginJobInMap(t *testing.T, source, target *Server, last int) {
+	t.Helper()
+	ids := idsOf([]*Server{source, target})
+	job := cluster.Job{ID: "job", From: ids[0], To: ids[1], Slots: []cluster.Range{{Last: last}}}
+	if err := source.member.Change(&cluster.Change{Action: cluster.Begin, Jobs: []cluster.Job{job}}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestSlotJobsRefused: Redis's refusals in its words.
 func TestSlotJobsRefused(t *testing.T) {
 	parallel(t)
 	inFakeTime(t, func(t *testing.T) {
@@ -32,24 +55,6 @@ func TestSlotJobsRefused(t *testing.T) {
 		ids := idsOf(nodes)
 		a, b, d := dial(t, nodes[0]), dial(t, nodes[1]), dial(t, nodes[3])
 		dialogue{
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE", "-ERR wrong number of arguments for 'cluster|migrateslots' command"},
-			{"CLUSTER MIGRATESLOTS INVALID 0 1", "-ERR syntax error"},
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE\x00 0", "-ERR No end slot for final slot range"},
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0", "-ERR No end slot for final slot range"},
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE 16380 16388", "-ERR Invalid or out of range slot"},
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 a", "-ERR Invalid or out of range slot"},
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE a 0", "-ERR No slot ranges specified"},
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE 1 0", "-ERR Start slot number 1 is greater than end slot number 0."},
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 16383", "-ERR Requested slots span multiple shards"},
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE 3 6 0 5", "-ERR Slot range 0-5 overlaps with previous range 3-6."},
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE", "-ERR syntax error"},
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE blah", "-ERR Invalid node name: blah"},
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE " + strings.Repeat("f", 40), "-ERR Unknown node name: " + strings.Repeat("f", 40)},
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE " + ids[0], "-ERR Target node can not be this node."},
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE 16000 16000 NODE " + ids[1], "-ERR Slots are not served by this node."},
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE 1 1 NODE " + ids[1] + " SLOTSRANGE 0 2 NODE " + ids[2], "-ERR Slot ranges in migrations overlap"},
-			{"CLUSTER CANCELSLOTMIGRATIONS", "-ERR No migrations ongoing"},
-			{"CLUSTER GETSLOTMIGRATIONS", "[]"},
 			{"CLUSTER MIGRATION IMPORT 1", "-ERR wrong number of arguments for 'cluster|migration' command"},
 			{"CLUSTER MIGRATION IMPORT 200 100", "-ERR start slot number 200 is greater than end slot number 100"},
 			{"CLUSTER MIGRATION IMPORT 5000 6000", "-ERR slots belong to different source nodes"},
@@ -59,20 +64,16 @@ func TestSlotJobsRefused(t *testing.T) {
 			{"CLUSTER MIGRATION STATUS ALL", "[]"},
 			{"CLUSTER MIGRATION CANCEL ID x", "0"},
 			{"CLUSTER SETSLOT 0 MIGRATING " + ids[1], "OK"},
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 5 NODE " + ids[1], "-ERR Slot 0 is already on its way"},
 		}.run(t, a)
-		dialogue{
-			{"CLUSTER MIGRATESLOTS SLOTSRANGE 0 0 NODE " + ids[1], "-ERR Slot migration can only be used on primary nodes."},
-			{"CLUSTER MIGRATION IMPORT 6000 6000", "-ERR slot migration not allowed on replica."},
-		}.run(t, d)
+		b.expect("CLUSTER MIGRATION IMPORT 0 5", "-ERR Slot 0 is already on its way")
+		d.expect("CLUSTER MIGRATION IMPORT 6000 6000", "-ERR slot migration not allowed on replica.")
 		a.expect("CLUSTER SETSLOT 0 STABLE", "OK")
 		a.expect("CLUSTER DELSLOTS 0", "OK")
-		a.expect("CLUSTER MIGRATESLOTS SLOTSRANGE 0 0", "-ERR Slot 0 has no node served.")
 		eventually(t, "b knows it", func() bool { return b.run("CLUSTER MIGRATION IMPORT 0 0") == "-ERR slot has no owner: 0" })
 	})
 }
 
-// TestMoveSlotsUnderLoad moves slots back and forth by the commands of Valkey and Redis while clients call. No call fails, is forgotten or
+// TestMoveSlotsUnderLoad moves slots back and forth while clients call. No call fails, is forgotten or
 // counted twice, not even one on several keys.
 func TestMoveSlotsUnderLoad(t *testing.T) {
 	parallel(t)
@@ -116,12 +117,12 @@ func TestMoveSlotsUnderLoad(t *testing.T) {
 				return t.Failed() || current.NextJob(ids[0]) == nil && current.NextJob(ids[1]) == nil && calls.Load() > before+100
 			})
 		}
-		dial(t, nodes[0]).expect("CLUSTER MIGRATESLOTS SLOTSRANGE 0 19 NODE "+ids[1]+" SLOTSRANGE 8172 8183 NODE "+ids[1], "OK")
+		beginJob(t, nodes[0], nodes[1], "0 19")
+		beginJob(t, nodes[0], nodes[1], "8172 8183")
 		await("a has given slots away")
-		dialogue{{"CLUSTER GETSLOTMIGRATIONS", fmt.Sprintf(`[["name" "*" "operation" "EXPORT" "slot_ranges" "8172-8183" "target_node" "%s" "source_node" "%s" *"state" "success" "message" "" "cow_size" 0]*]`, ids[1], ids[0])}}.run(t, dial(t, nodes[0]))
-		if got := dial(t, nodes[0]).run("CLUSTER MIGRATION IMPORT 0 19"); len(got) != 42 {
-			t.Fatal(got)
-		}
+		const latest = `[["id" "*" "slots" "8172-8183" "source" "%s" "dest" "%s" "operation" "migrate" "state" "completed" "last_error" "" *"write_pause_ms" 0] [*]]`
+		dialogue{{"CLUSTER MIGRATION STATUS ALL", fmt.Sprintf(latest, ids[0], ids[1])}}.run(t, dial(t, nodes[0]))
+		beginJob(t, nodes[1], nodes[0], "0 19")
 		await("a has them back")
 		cancel()
 		working.Wait()
@@ -161,7 +162,7 @@ func owe(t *testing.T, s *Server) (expect func(by *Server)) {
 func halfway(t *testing.T, a, b *Server, count int) {
 	t.Helper()
 	_, to := b.member.Map()
-	dial(t, a).expect(fmt.Sprintf("CLUSTER MIGRATESLOTS SLOTSRANGE 0 %d NODE %s", count-1, to), "OK")
+	beginJob(t, a, b, fmt.Sprint("0 ", count-1))
 	eventually(t, "some slots have moved", func() bool {
 		current, _ := b.member.Map()
 		return current.Owner(movedSlots/10).ID == to
@@ -195,9 +196,9 @@ func TestSlotJobCancelled(t *testing.T) {
 		expect := owe(t, nodes[0])
 		const count = 8000 // far more than move before the cancellation arrives
 		halfway(t, nodes[0], nodes[1], count)
-		a.expect("CLUSTER CANCELSLOTMIGRATIONS", "OK")
-		for c, want := range map[*client]string{a: `*"state" "cancelled"*`, b: `*"operation" "IMPORT"*"state" "cancelled"*`} {
-			eventually(t, "both know it", func() bool { return fits(want, c.run("CLUSTER GETSLOTMIGRATIONS")) })
+		a.expect("CLUSTER MIGRATION CANCEL ALL", "1")
+		for c, want := range map[*client]string{a: `*"state" "canceled"*`, b: `*"operation" "import"*"state" "canceled"*`} {
+			eventually(t, "both know it", func() bool { return fits(want, c.run("CLUSTER MIGRATION STATUS ALL")) })
 		}
 		if current, self := nodes[0].member.Map(); current.Owner(count-1).ID != self {
 			t.Error("all have moved")
@@ -257,7 +258,7 @@ func TestSlotJobWaitsForFailover(t *testing.T) {
 		if _, err := nodes[1].yield(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		dial(t, nodes[0]).expect("CLUSTER MIGRATESLOTS SLOTSRANGE 0 159 NODE "+idsOf(nodes)[1], "OK")
+		beginJobInMap(t, nodes[0], nodes[1], movedSlots-1)
 		job := func() *cluster.Job {
 			current, _ := nodes[0].member.Map()
 			return &current.Jobs()[0]
@@ -277,20 +278,19 @@ func TestSlotJobTargetIsLost(t *testing.T) {
 			c.ClusterRequireFullCoverage, c.ClusterLease = false, "loose" // a short lease may end in any pause
 			quickFailover(c)
 		})
-		ids := idsOf(nodes)
 		a := dial(t, nodes[0])
 		a.expect("CL.THROTTLE bar 1 1 3600", "[0 2 1 -1 3600]") // slot 5061
 		// A target that has yielded takes nothing in, so the job cannot end before the target does.
 		if _, err := nodes[2].yield(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		a.expect("CLUSTER MIGRATESLOTS SLOTSRANGE 0 5061 NODE "+ids[2], "OK")
+		beginJobInMap(t, nodes[0], nodes[2], 5061)
 		nodes[2].notify(lifecycle.RequestShutdown{Options: lifecycle.Options{Now: true}})
 		if err := nodes[2].Shutdown(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		eventually(t, "the job has failed", func() bool {
-			return fits(`*"state" "failed" "message" "The target has failed"*`, a.run("CLUSTER GETSLOTMIGRATIONS"))
+			return fits(`*"state" "failed" "last_error" "The target has failed"*`, a.run("CLUSTER MIGRATION STATUS ALL"))
 		})
 		dialogue{{"CL.THROTTLE bar 1 1 3600", "[0 2 0 -1 *]"}}.run(t, a)
 	})

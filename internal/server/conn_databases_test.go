@@ -108,7 +108,7 @@ func TestOtherDatabasesKeepOneMaster(t *testing.T) {
 		eventually(t, "it has joined", func() bool { return second.view.Load().Census.Owners == 1 && second.mayDecide() })
 		const why = "database 1 has keys"
 		id := idsOf([]*Server{second})[0]
-		for _, command := range []string{"MIGRATESLOTS SLOTSRANGE 0 9000 NODE " + id, "SETSLOT 1 MIGRATING " + id, "DELSLOTS 1"} {
+		for _, command := range []string{"SETSLOT 1 MIGRATING " + id, "DELSLOTS 1"} {
 			source.expectPart("CLUSTER "+command, why)
 		}
 		target.expectPart("CLUSTER SETSLOT 1 NODE "+id, why)

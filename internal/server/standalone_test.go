@@ -267,7 +267,6 @@ func TestPortAndSecondMaster(t *testing.T) {
 			source.expect(fmt.Sprint("CLUSTER MEET 127.0.0.1 ", second.config().Port), "OK")
 			eventually(t, "it has joined", func() bool { return second.view.Load().Census.Owners == 1 && second.mayDecide() })
 			ids, refusal := idsOf([]*Server{first, second}), "-ERR Slots cannot move: "+errSecondMaster.Error()
-			source.expect("CLUSTER MIGRATESLOTS SLOTSRANGE 0 9000 NODE "+ids[1], refusal)
 			target.run("CLUSTER MIGRATION IMPORT 0 9000")
 			eventually(t, "the job says why it fails", func() bool {
 				return strings.Contains(target.run("CLUSTER MIGRATION STATUS ALL"), "standalone-port")
@@ -279,6 +278,15 @@ func TestPortAndSecondMaster(t *testing.T) {
 			source.expect(setSlot+"NODE "+ids[1], refusal)
 			target.expect(setSlot+"NODE "+ids[1], refusal)
 			plain.expect("INCR a", "1")
+		})
+	})
+	t.Run("has the port itself", func(t *testing.T) {
+		inFakeTime(t, func(t *testing.T) {
+			first := startCluster(t, 1, 0, nil)[0]
+			second := startServer(t, func(c *Config) { inCluster(c); withPort(t)(c) })
+			dial(t, first).expect(fmt.Sprint("CLUSTER MEET 127.0.0.1 ", second.config().Port), "OK")
+			eventually(t, "it has joined", func() bool { return second.view.Load().Census.Owners == 1 && second.mayDecide() })
+			dial(t, second).expect("CLUSTER MIGRATION IMPORT 0 9000", "-ERR Slots cannot move: "+errSecondMaster.Error())
 		})
 	})
 }

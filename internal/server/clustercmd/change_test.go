@@ -96,7 +96,6 @@ func TestReplica(t *testing.T) {
 	f.run([]step{
 		{"REPLICATE OTHER", "OK", changed},
 		{"SETSLOT 0 STABLE", "-ERR Please use SETSLOT only with masters.", ""},
-		{"MIGRATESLOTS SLOTSRANGE 0 0 NODE OTHER", "-ERR Slot migration can only be used on primary nodes.", ""},
 		{"MIGRATION IMPORT 10000 10000", "-ERR slot migration not allowed on replica.", ""},
 		{"FAILOVER NOW", syntax, ""},
 		{"FAILOVER", "-ERR Master is down or failed, please use CLUSTER FAILOVER FORCE", ""},
@@ -127,12 +126,12 @@ func TestWithinStep(t *testing.T) {
 	const inStep = "-ERR in a step"
 	f := newFixture(t).withOther()
 	f.inStep = true
+	f.reply("MIGRATION IMPORT 10000 10000") // its reply is a random ID
 	f.run([]step{
 		{"ADDSLOTSRANGE 0 9", "OK", "background"},
 		{"DELSLOTS 9", "OK", "background"},
 		{"SETSLOT 0 MIGRATING OTHER", "OK", "background"},
-		{"MIGRATESLOTS SLOTSRANGE 1 1 NODE OTHER", "OK", "background"},
-		{"CANCELSLOTMIGRATIONS", "OK", "background"},
+		{"MIGRATION CANCEL ALL", "1", "background"},
 		{"BUMPEPOCH", "BUMPED 2", "background"},
 		{"SETSLOT 0 NODE OTHER", inStep, ""},
 		{"MEET 127.0.0.1 7001", inStep, ""},

@@ -12,10 +12,9 @@ import (
 	"github.com/cellserver/cellserver/resp"
 )
 
-// This file has the commands that move ranges of slots in the background: Valkey's, said to the source, and Redis's, said to the target. Both
-// begin the same jobs, and show all that concern this node or its master.
+// This file has CLUSTER MIGRATION, which begins, shows and cancels the jobs that move ranges of slots in the background.
 
-// concernedJobs returns those jobs, the latest first, and the ID of this node or its master.
+// concernedJobs returns the ID of this node or its master, and the jobs from or to that node, the latest first.
 func (c Call) concernedJobs() (jobs []cluster.Job, self string) {
 	current, self := c.Node.Member.Map()
 	if n := current.Node(self); n != nil {
@@ -29,53 +28,21 @@ func (c Call) concernedJobs() (jobs []cluster.Job, self string) {
 	return jobs, self
 }
 
-// jobWords are the states of jobs in the words of Valkey and Redis: where the slots leave, and where they arrive.
-var jobWords = map[cluster.JobState]struct{ export, imports, migrate, redisImport string }{
-	cluster.Running:   {"snapshotting", "receiving-snapshot", "send-bulk-and-stream", "accumulate-buffer"},
-	cluster.Done:      {"success", "success", "completed", "completed"},
-	cluster.Cancelled: {"cancelled", "cancelled", "canceled", "canceled"},
-	cluster.Failed:    {"failed", "failed", "failed", "failed"},
+// jobWords are the states of jobs in the words of Redis: where the slots leave, and where they arrive.
+var jobWords = map[cluster.JobState]struct{ atSource, atTarget string }{
+	cluster.Running:   {"send-bulk-and-stream", "accumulate-buffer"},
+	cluster.Done:      {"completed", "completed"},
+	cluster.Cancelled: {"canceled", "canceled"},
+	cluster.Failed:    {"failed", "failed"},
 }
 
-// rangesText returns ranges as both show them: 0-5 7-7.
+// rangesText returns ranges as Redis shows them: 0-5 7-7.
 func rangesText(ranges []cluster.Range) string {
 	var words []string
 	for _, r := range ranges {
 		words = append(words, fmt.Sprintf("%d-%d", r.First, r.Last))
 	}
 	return strings.Join(words, " ")
-}
-
-// clusterMigrateSlots answers CLUSTER MIGRATESLOTS SLOTSRANGE first last [first last ...] NODE id [SLOTSRANGE ...].
-func clusterMigrateSlots(c Call, args [][]byte, w *resp.Writer) {
-	current, self := c.Node.Member.Map()
-	var jobs []cluster.Job
-	var err error
-	if n := current.Node(self); n != nil && !n.IsMaster() {
-		err = argv.ReplyError("ERR Slot migration can only be used on primary nodes.")
-	}
-	for words := args[2:]; len(words) > 0 && err == nil; {
-		var job cluster.Job
-		if job, words, err = parseSlotMigration(current, self, words); err == nil {
-			err = overlap(jobs, &job)
-		}
-		jobs = append(jobs, job)
-	}
-	if err != nil {
-		w.Error(err.Error())
-		return
-	}
-	c.changeMap(args, w, cluster.Change{Action: cluster.Begin, Jobs: jobs})
-}
-
-// overlap returns an error if a job wants slots of those before it.
-func overlap(jobs []cluster.Job, job *cluster.Job) error {
-	for i := range jobs {
-		if _, overlaps := firstOverlap(jobs[i].Slots, job.Slots); overlaps {
-			return argv.ReplyError("ERR Slot ranges in migrations overlap")
-		}
-	}
-	return nil
 }
 
 // firstOverlap returns the first of some ranges that has slots of others.
@@ -90,95 +57,6 @@ func firstOverlap(ranges, others []cluster.Range) (first cluster.Range, overlaps
 	return first, false
 }
 
-// parseSlotMigration reads one job of MIGRATESLOTS, and returns the words after it. It makes Valkey's checks in Valkey's order.
-func parseSlotMigration(current *cluster.Topology, self string, words [][]byte) (job cluster.Job, rest [][]byte, err error) {
-	if !isCString(words[0], "SLOTSRANGE") {
-		return job, nil, argv.ErrSyntax
-	}
-	ranges, words, err := parseSlotRanges(current, words[1:])
-	if err != nil {
-		return job, nil, err
-	}
-	if current.Owner(ranges[0].First).ID != self {
-		return job, nil, argv.ReplyError("ERR Slots are not served by this node.")
-	}
-	for _, other := range current.Jobs() {
-		if at, overlaps := firstOverlap(ranges, other.Slots); other.State == cluster.Running && overlaps {
-			return job, nil, argv.ReplyError(fmt.Sprintf("ERR I am already migrating slot %d.", at.First))
-		}
-	}
-	if len(words) < 2 || !isCString(words[0], "NODE") {
-		return job, nil, argv.ErrSyntax
-	}
-	id := string(words[1])
-	switch to := current.Node(id); {
-	case len(id) != len(self):
-		return job, nil, argv.ReplyError("ERR Invalid node name: " + argv.Printed(words[1]))
-	case to == nil:
-		return job, nil, argv.ReplyError("ERR Unknown node name: " + argv.Printed(words[1]))
-	case id == self:
-		return job, nil, argv.ReplyError("ERR Target node can not be this node.")
-	}
-	return cluster.Job{ID: serverid.NewID(), From: self, To: id, Slots: ranges}, words[2:], nil
-}
-
-// isCString compares a word with a keyword as Valkey does, up to the first zero byte. valkey-cli 9.1
-// relies on that: it sends SLOTSRANGE with its terminator.
-func isCString(word []byte, keyword string) bool {
-	return strings.EqualFold(argv.Printed(word), keyword)
-}
-
-// parseSlotRanges reads pairs of slots up to the first word that is no number. All slots must have the same owner.
-func parseSlotRanges(current *cluster.Topology, words [][]byte) (ranges []cluster.Range, rest [][]byte, err error) {
-	for len(words) > 0 {
-		if _, isNumber := resp.ParseRedisInt(words[0]); !isNumber {
-			break
-		}
-		if len(words) == 1 {
-			return nil, nil, argv.ReplyError("ERR No end slot for final slot range")
-		}
-		first, _ := resp.ParseRedisInt(words[0])
-		last, isNumber := resp.ParseRedisInt(words[1])
-		switch {
-		case !isNumber || !cluster.IsSlot(first) || !cluster.IsSlot(last):
-			return nil, nil, errInvalidSlot
-		case first > last:
-			return nil, nil, argv.ReplyError(fmt.Sprintf("ERR Start slot number %d is greater than end slot number %d.", first, last))
-		}
-		r := cluster.Range{First: int(first), Last: int(last)}
-		if before, overlaps := firstOverlap(ranges, []cluster.Range{r}); overlaps {
-			return nil, nil, argv.ReplyError(fmt.Sprintf("ERR Slot range %d-%d overlaps with previous range %d-%d.", first, last, before.First, before.Last))
-		}
-		ranges, words = append(ranges, r), words[2:]
-	}
-	if len(ranges) == 0 {
-		return nil, nil, argv.ReplyError("ERR No slot ranges specified")
-	}
-	_, unserved, isOne := current.OwnerOf(ranges)
-	switch {
-	case unserved >= 0:
-		return nil, nil, argv.ReplyError(fmt.Sprintf("ERR Slot %d has no node served.", unserved))
-	case !isOne:
-		return nil, nil, argv.ReplyError("ERR Requested slots span multiple shards")
-	}
-	return ranges, words, nil
-}
-
-func clusterGetSlotMigrations(c Call, _ [][]byte, w *resp.Writer) {
-	jobs, self := c.concernedJobs()
-	w.Array(len(jobs))
-	for _, job := range jobs {
-		operation, state := "EXPORT", jobWords[job.State].export
-		if job.To == self {
-			operation, state = "IMPORT", jobWords[job.State].imports
-		}
-		w.Map(11)
-		writeFields(w, "name", job.ID, "operation", operation, "slot_ranges", rangesText(job.Slots), "target_node", job.To, "source_node", job.From,
-			"create_time", job.Created/1000, "last_update_time", job.Updated/1000, "last_ack_time", job.Updated/1000,
-			"state", state, "message", job.Why, "cow_size", int64(0))
-	}
-}
-
 // writeFields writes names and values, each a string or an int64.
 func writeFields(w *resp.Writer, fields ...any) {
 	for _, field := range fields {
@@ -190,38 +68,22 @@ func writeFields(w *resp.Writer, fields ...any) {
 	}
 }
 
-func clusterCancelSlotMigrations(c Call, args [][]byte, w *resp.Writer) {
-	jobs, self := c.concernedJobs()
-	ids := runningJobs(jobs, func(job *cluster.Job) bool { return job.From == self })
-	if len(ids) == 0 {
-		w.Error("ERR No migrations ongoing")
-		return
-	}
-	c.cancelJobs(args, w, ids, func(w *resp.Writer, _ int) { w.OK() })
-}
-
-func runningJobs(jobs []cluster.Job, is func(job *cluster.Job) bool) (ids []string) {
-	for i := range jobs {
-		if jobs[i].State == cluster.Running && is(&jobs[i]) {
-			ids = append(ids, jobs[i].ID)
-		}
-	}
-	return ids
-}
-
-// cancelJobs cancels jobs, and replies with how many of them had not ended by then.
-func (c Call) cancelJobs(args [][]byte, w *resp.Writer, ids []string, reply func(w *resp.Writer, cancelled int)) {
+// cancelJobs cancels those of the jobs that are running, and replies with how many of them had not ended by then.
+func (c Call) cancelJobs(args [][]byte, w *resp.Writer, jobs []cluster.Job) {
 	c.Caller.InBackground(args, w, func() func(w *resp.Writer) {
-		cancelled := 0
-		for _, id := range ids {
-			if err := c.Node.Member.Change(&cluster.Change{Action: cluster.End, Job: id, State: cluster.Cancelled}); err != nil {
+		var cancelled int64
+		for _, job := range jobs {
+			if job.State != cluster.Running {
+				continue
+			}
+			if err := c.Node.Member.Change(&cluster.Change{Action: cluster.End, Job: job.ID, State: cluster.Cancelled}); err != nil {
 				return func(w *resp.Writer) { w.Error(err.Error()) }
 			}
-			if current, _ := c.Node.Member.Map(); current.Job(id) != nil && current.Job(id).State == cluster.Cancelled {
+			if current, _ := c.Node.Member.Map(); current.Job(job.ID) != nil && current.Job(job.ID).State == cluster.Cancelled {
 				cancelled++
 			}
 		}
-		return func(w *resp.Writer) { reply(w, cancelled) }
+		return func(w *resp.Writer) { w.Int(cancelled) }
 	})
 }
 
@@ -246,8 +108,7 @@ func clusterMigration(c Call, args [][]byte, w *resp.Writer) {
 		jobs = slices.DeleteFunc(jobs, func(job cluster.Job) bool { return job.ID != string(args[4]) })
 	}
 	if isCancel {
-		ids := runningJobs(jobs, func(*cluster.Job) bool { return true })
-		c.cancelJobs(args, w, ids, func(w *resp.Writer, cancelled int) { w.Int(int64(cancelled)) })
+		c.cancelJobs(args, w, jobs)
 		return
 	}
 	w.Array(len(jobs))
@@ -258,9 +119,9 @@ func clusterMigration(c Call, args [][]byte, w *resp.Writer) {
 
 // writeMigration writes a job as MIGRATION STATUS shows it. There is no pause for all writes.
 func writeMigration(w *resp.Writer, job *cluster.Job, self string) {
-	operation, state, ended := "migrate", jobWords[job.State].migrate, int64(0)
+	operation, state, ended := "migrate", jobWords[job.State].atSource, int64(0)
 	if job.To == self {
-		operation, state = "import", jobWords[job.State].redisImport
+		operation, state = "import", jobWords[job.State].atTarget
 	}
 	switch {
 	case job.State != cluster.Running:
