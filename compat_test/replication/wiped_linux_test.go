@@ -197,7 +197,7 @@ func TestWipedMasterOfAnotherKind(t *testing.T) {
 			set("latest")
 			replica.start()
 			replica.catchesUp(t, master)
-			for file, key := range map[string]string{"dump.rdb.diverged": "second", "dump.rdb.diverged.2": "later"} {
+			for file, key := range map[string]string{"dump.rdb.diverged": "later", "dump.rdb.diverged.2": "second"} {
 				if content, err := os.ReadFile(filepath.Join(replica.dir, file)); !strings.Contains(string(content), key) {
 					t.Errorf("%s lacks the key %s: %v", file, key, err)
 				}

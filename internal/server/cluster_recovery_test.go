@@ -51,7 +51,7 @@ func (n *testNode) outsideCluster(use func(c *client)) {
 	}
 }
 
-// setAside returns the values of a key in the files that a node has set aside, the newest first.
+// setAside returns the values of a key in the files that a node has set aside, in the order of their names.
 func (n *testNode) setAside(key string) (values []string) {
 	names, _ := n.disk.List(n.config.Dir)
 	for _, name := range names {
@@ -220,7 +220,7 @@ func TestDivergedKeysAreSetAside(t *testing.T) {
 	parallel(t)
 	testenv.DefaultCases(t, "a forced failover")
 	onTestCluster(t, "the cluster has gone on", 3, nil, func(t *testing.T, c *testCluster) {
-		for i, want := range []string{"[[0] [] []]", "[[1 0] [] []]", "[[2 1] [] []]"} {
+		for i, want := range []string{"[[0] [] []]", "[[1 0] [] []]", "[[2 0 1] [] []]"} {
 			c.stop(c.nodes[0])
 			if i == 2 {
 				c.nodes[0].replaceFiles(nil)

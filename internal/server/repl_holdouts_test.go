@@ -475,7 +475,7 @@ func TestRollbacksKeepTheOnlyCopy(t *testing.T) {
 			master.start()
 			replica.wantFollowing("later")
 		}
-		replica.wantSetAside("plan", "later", "later")
+		replica.wantSetAside("later", "plan", "later")
 	})
 }
 

@@ -19,8 +19,8 @@ type Files interface {
 	HasLiveKeys() bool
 	// PlaceOfKeys returns the history of the keys, which the stream does not know after a start from the AOF.
 	PlaceOfKeys() persistence.StreamPlace
-	// SaveBeforeRollback returns nil once the keys may be replaced.
-	SaveBeforeRollback() error
+	// SetKeysAside returns nil once the keys may be replaced.
+	SetKeysAside() error
 	// RecordFollowed is called after each resync.
 	RecordFollowed()
 	// NewOrigin returns the origin of a server that has no data now.
@@ -66,7 +66,7 @@ func (f *Follower) prepareFullResync(s *stake, answer replication.Answer) error 
 	if s.isIncluded {
 		return nil
 	}
-	return f.Files.SaveBeforeRollback()
+	return f.Files.SetKeysAside()
 }
 
 // mayHoldOut reports whether there are keys to lose that no operator has given up.

@@ -42,6 +42,5 @@ func (s *Store) revisionOfWrite() revision.Revision {
 func (s *Store) KeysReplaced() {
 	s.alone.Store(nil)
 	s.diverged.saved.Store(nil)
-	s.diverged.savedAt.Store(nil)
 	s.followed.loaded.Store(nil)
 }
