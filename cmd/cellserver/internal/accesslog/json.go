@@ -2,7 +2,7 @@ package accesslog
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
 )
 
 // jsonLines has an object on each line. A nested field is named by its path, as in request.client_ip.
@@ -11,86 +11,94 @@ type jsonLines struct {
 	names  fieldNames
 	path   []byte
 	fields []field
+
+	line    []byte
+	input   bytes.Buffer // the decoder reads this type without a copy
+	decoder jsontext.Decoder
 }
 
 // maxPathBytes keeps a line of deeply nested fields from taking the square of its size.
 const maxPathBytes = 256
 
+// asLogged accepts what servers write about a request, whose headers may repeat and have any bytes.
+var asLogged = []jsontext.Options{jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)}
+
 func (*jsonLines) String() string { return "JSON lines" }
 
 func (j *jsonLines) split(to []field, line []byte) ([]field, error) {
-	if line = bytes.TrimSpace(line); len(line) == 0 || line[0] != '{' || !json.Valid(line) {
+	if line = bytes.TrimSpace(line); len(line) == 0 || line[0] != '{' {
 		return to, errFormat
 	}
-	j.fields, j.path = to, j.path[:0]
-	j.walk(line)
+	j.fields, j.path, j.line, j.input = to, j.path[:0], line, *bytes.NewBuffer(line)
+	j.decoder.Reset(&j.input, asLogged...)
+	if j.walk('{') != nil || j.decoder.InputOffset() < int64(len(line)) {
+		return to, errFormat
+	}
 	return j.fields, nil
 }
 
-// walk collects the fields of the value with which valid JSON begins, and returns what follows. Unlike
-// decoding into a map, it keeps their order and allocates nothing.
-func (j *jsonLines) walk(text []byte) (rest []byte) {
-	var value []byte
-	switch text[0] {
-	case '{', '[':
-		parent := len(j.path)
-		for rest = skipSeparators(text[1:]); rest[0] != '}' && rest[0] != ']'; {
-			if text[0] == '{' {
-				value, rest = cutJSONString(rest)
-				j.path = append(append(j.path, '.'), value...)
+// walk collects the fields of the next value, which is of that kind. Unlike decoding into a map, it keeps
+// their order and allocates nothing.
+func (j *jsonLines) walk(kind jsontext.Kind) error {
+	if kind != '{' && kind != '[' {
+		value, err := j.readText()
+		if len(j.path) <= maxPathBytes {
+			j.fields = append(j.fields, field{j.names.of(j.path[1:]), bytes.TrimSpace(value)})
+		}
+		return err
+	}
+	_, err := j.decoder.ReadToken()
+	for parent := len(j.path); err == nil; j.path = j.path[:parent] {
+		next := j.decoder.PeekKind()
+		if next == '}' || next == ']' {
+			_, err = j.decoder.ReadToken()
+			break
+		}
+		if kind == '{' {
+			name, err := j.readText()
+			if err != nil {
+				return err
 			}
-			rest = skipSeparators(j.walk(skipSeparators(rest)))
-			j.path = j.path[:parent]
+			j.path, next = append(append(j.path, '.'), name...), j.decoder.PeekKind()
 		}
-		return rest[1:]
-	case '"':
-		value, rest = cutJSONString(text)
-	case 'n':
-		rest = text[len("null"):]
-	default:
-		end := bytes.IndexAny(text, ",]} \t\r\n")
-		value, rest = text[:end], text[end:]
+		err = j.walk(next)
 	}
-	if len(j.path) <= maxPathBytes {
-		j.fields = append(j.fields, field{j.names.of(j.path[1:]), bytes.TrimSpace(value)})
-	}
-	return rest
+	return err
 }
 
-func skipSeparators(text []byte) []byte {
-	for text[0] <= ' ' || text[0] == ',' || text[0] == ':' {
-		text = text[1:]
+// readText returns the next string, number or literal. Null is empty.
+func (j *jsonLines) readText() ([]byte, error) {
+	raw, err := j.decoder.ReadValue()
+	if err != nil || raw[0] == 'n' {
+		return nil, err
 	}
-	return text
+	end := int(j.decoder.InputOffset())
+	text := j.line[end-len(raw) : end] // raw is valid only until the next read
+	if text[0] == '"' {
+		text = unquoteJSON(text)
+	}
+	return text, nil
 }
 
-// cutJSONString decodes the string with which a text begins. It returns nothing for an invalid one.
+// cutJSONString decodes the string with which a text begins.
 func cutJSONString(text []byte) (value, rest []byte) {
-	value, rest, _ = cutQuoted(text)
-	if bytes.IndexByte(value, '\\') < 0 {
-		return value, rest
+	_, rest, ok := cutQuoted(text)
+	if !ok {
+		return nil, nil
 	}
-	// Each line in Docker's JSON has these few escapes, for which json.Unmarshal is too slow.
-	plain := make([]byte, 0, len(value))
-	for {
-		i := bytes.IndexByte(value, '\\')
-		if i < 0 {
-			return append(plain, value...), rest
-		}
-		c, width := value[i+1], 2
-		switch {
-		case c == '"', c == '\\', c == '/':
-		case c == 'n':
-			c = '\n'
-		case bytes.HasPrefix(value[i:], []byte(`\u0026`)):
-			c, width = '&', 6
-		default:
-			var decoded string
-			_ = json.Unmarshal(text[:len(text)-len(rest)], &decoded)
-			return []byte(decoded), rest
-		}
-		plain, value = append(append(plain, value[:i]...), c), value[i+width:]
+	return unquoteJSON(text[:len(text)-len(rest)]), rest
+}
+
+// unquoteJSON returns nothing if an escape is invalid.
+func unquoteJSON(quoted []byte) []byte {
+	if bytes.IndexByte(quoted, '\\') < 0 {
+		return quoted[1 : len(quoted)-1]
 	}
+	plain, err := jsontext.AppendUnquote(make([]byte, 0, len(quoted)), quoted)
+	if err != nil && !jsontext.Value(quoted).IsValid(asLogged...) { // otherwise it has only replaced invalid UTF-8
+		return nil
+	}
+	return plain
 }
 
 // An objectScanner finds the end of a JSON object that may come in pieces.
