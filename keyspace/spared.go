@@ -8,7 +8,7 @@ type class uint8
 const (
 	expiring class = iota // always
 	lasting               // unless only expiring ones may: its deadline is Never
-	pinned                // never: see Strings.PutPinned
+	pinned                // never: Strings.Put was told to pin it
 
 	classes = iota
 )
