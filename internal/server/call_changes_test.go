@@ -39,7 +39,7 @@ func startOnDisk(t *testing.T, seed uint64, policy string, savePoints bool) *dis
 		}
 	})
 	d.start()
-	t.Cleanup(d.kill)
+	cleanUp(t, d.kill)
 	return d
 }
 
@@ -303,7 +303,7 @@ func breakAOF(t *testing.T, s *Server) (repair func()) {
 		_ = os.Remove(folder) // it may be a folder again
 		eventually(t, "the AOF works", func() bool { return s.store.AOF().Trouble() == nil })
 	}
-	t.Cleanup(repair)
+	cleanUp(t, repair)
 	return repair
 }
 

@@ -310,7 +310,7 @@ func limiterOf(t *testing.T, s *Server) *limiter.Limiter {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { l.Close() })
+	cleanUp(t, func() { l.Close() })
 	return l
 }
 

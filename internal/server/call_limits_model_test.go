@@ -181,7 +181,7 @@ func TestLimitsModel(t *testing.T) {
 	parallel(t)
 	for _, shards := range []int{1, 3} {
 		s := newServer(t, func(c *Config) { c.Shards = shards })
-		t.Cleanup(s.listeners.Close)
+		cleanUp(t, s.listeners.Close)
 		l := s.loops[0]
 		l.client = s.newConn(&scripted{})
 		twin := &limitTwin{stored: map[string]int64{}, now: s.clock.Now()}

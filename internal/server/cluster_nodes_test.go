@@ -57,7 +57,7 @@ func quickFailover(c *Config) { c.ClusterNodeTimeoutMillis = 2000 }
 // clusterClient returns a client that knows one node.
 func clusterClient(t *testing.T, s *Server) *redis.ClusterClient {
 	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{fmt.Sprintf("127.0.0.1:%d", s.config().Port)}, ReadTimeout: patience, Dialer: dialerOf(t)})
-	t.Cleanup(func() { client.Close() })
+	cleanUp(t, func() { client.Close() })
 	return client
 }
 

@@ -35,7 +35,7 @@ func TestLatencyEvents(t *testing.T) {
 // TestStopOfAllLoops: DEBUG SLEEP holds every shard, and no loop serves a connection without its shard.
 func TestStopOfAllLoops(t *testing.T) {
 	s := newServer(t, func(c *Config) { c.Shards = 4 })
-	t.Cleanup(s.listeners.Close)
+	cleanUp(t, s.listeners.Close)
 	l := s.loops[0]
 	synctest.Test(t, func(t *testing.T) {
 		free := func() (n int) {

@@ -106,7 +106,7 @@ func TestStrangersThatRead(t *testing.T) {
 func TestStrangersTurn(t *testing.T) {
 	parallel(t)
 	s := newServer(t, func(c *Config) { c.Shards, c.IO, c.RequirePass = 1, netio.Goroutines, "secret" })
-	t.Cleanup(s.listeners.Close)
+	cleanUp(t, s.listeners.Close)
 	l := s.loops[0]
 	l.loading = false
 	c := s.newConn(&scripted{})

@@ -69,7 +69,7 @@ func keepRewriting(ctx context.Context, r *faultRun) {
 			}
 		}()
 	}
-	r.t.Cleanup(func() {
+	cleanUp(r.t, func() {
 		if r.slowRewrites.roomAsked.Load() == 0 {
 			r.t.Error("no rewrite took the slow pace")
 		}

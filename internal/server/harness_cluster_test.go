@@ -94,7 +94,7 @@ func newTestCluster(t *testing.T, size int, configure func(*Config)) *testCluste
 		makeDirs(n.disk, f.Dir)
 		n.start()
 	}
-	t.Cleanup(func() {
+	cleanUp(t, func() {
 		if t.Failed() {
 			t.Log("history:\n" + c.history())
 		}

@@ -16,7 +16,7 @@ type testLog struct {
 // logOnFailure returns a writer whose text is shown only if the test fails.
 func logOnFailure(t testing.TB) io.Writer {
 	log := new(testLog)
-	t.Cleanup(func() {
+	cleanUp(t, func() {
 		log.mu.Lock()
 		defer log.mu.Unlock()
 		if t.Failed() && log.text.Len() > 0 {

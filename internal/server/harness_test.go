@@ -45,6 +45,15 @@ func parallel(t *testing.T) {
 
 var raiseProcessors = sync.OnceFunc(func() { process.SetProcessors(4 * testenv.Parallel()) })
 
+// cleanUp is t.Cleanup for a function that refers to a server. Package testing keeps the functions of a parallel test until
+// all tests have ended, and a thousand stopped servers take over a gigabyte.
+func cleanUp(t testing.TB, do func()) {
+	t.Cleanup(func() {
+		do()
+		do = nil
+	})
+}
+
 // startServer starts a server on a free port of loopback, waits until it has loaded its data, and stops it when the test
 // ends. It is frozen at frozenTime, so no key expires because the machine is slow.
 func startServer(t testing.TB, configure func(*Config)) *Server {
@@ -134,7 +143,7 @@ func serve(t testing.TB, s *Server) {
 	t.Helper()
 	served := make(chan error, 1)
 	go func() { served <- s.Serve() }()
-	t.Cleanup(func() {
+	cleanUp(t, func() {
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
 		if err := s.Shutdown(ctx); err != nil {
@@ -225,7 +234,7 @@ func dialTo(t testing.TB, network, address string) *client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { nc.Close() })
+	cleanUp(t, func() { nc.Close() })
 	return newClient(t, nc)
 }
 

@@ -67,7 +67,7 @@ func newStandingServer(t testing.TB, shards int) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(s.listeners.Close)
+	cleanUp(t, s.listeners.Close)
 	s.loops[0].loading = false
 	return s
 }

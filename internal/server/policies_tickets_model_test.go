@@ -57,7 +57,7 @@ func (m *ticketModel) startServer() *diskServer {
 	})
 	frozenTimes.Store(m.t, m.books.now)
 	d.start()
-	m.t.Cleanup(d.kill)
+	cleanUp(m.t, d.kill)
 	return d
 }
 

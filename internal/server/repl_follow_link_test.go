@@ -31,7 +31,7 @@ func newWire(t *testing.T, master string) *wire {
 		t.Fatal(err)
 	}
 	w := &wire{Listener: listener, master: master}
-	t.Cleanup(func() { listener.Close(); w.lead("") })
+	cleanUp(t, func() { listener.Close(); w.lead("") })
 	go func() {
 		for {
 			replica, err := listener.Accept()
@@ -108,7 +108,7 @@ func keepChanging(t *testing.T, address string) (stop func() int) {
 		once.Do(func() { close(done); total = <-count })
 		return total
 	}
-	t.Cleanup(func() { stop() })
+	cleanUp(t, func() { stop() })
 	return stop
 }
 

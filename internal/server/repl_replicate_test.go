@@ -93,7 +93,7 @@ func keepCalling(t *testing.T, s *Server, connections int) (stop func()) {
 		// The keys that die at once live for up to 2 ms. None may die between the digests of two servers.
 		time.Sleep(3 * time.Millisecond)
 	}
-	t.Cleanup(stop)
+	cleanUp(t, stop)
 	return stop
 }
 

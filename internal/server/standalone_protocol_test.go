@@ -86,7 +86,7 @@ func startRelay(t testing.TB, s *Server) {
 	acceptor := netio.Acceptor{KeepAliveSeconds: func() int { return 0 }, Rests: func(err error) { t.Error(err) }}
 	acceptor.AcceptConns([]net.Listener{listener}, r.Take)
 	relayAddresses.Store(s, listener.Addr().String())
-	t.Cleanup(func() {
+	cleanUp(t, func() {
 		relayAddresses.Delete(s)
 		listener.Close()
 		r.Stop()
