@@ -85,6 +85,23 @@ func TestFullStartSparesCallersWhoKeepCalling(t *testing.T) {
 	}
 }
 
+// TestKeysInUseStayOnlyWithinTheBound: all callers keep calling, and no new key comes.
+func TestKeysInUseStayOnlyWithinTheBound(t *testing.T) {
+	const keys = 2000
+	for percent, mustEvict := range map[int64]bool{102: false, 110: true} {
+		r := newRig(t, "volatile-ttl", 1)
+		r.add("otp:%d", 0, keys, short)
+		r.config.MaxMemoryBytes = r.UsedBytes()
+		r.idle()
+		r.add("otp:%d", 0, keys, short)
+		r.lowerTo(r.UsedBytes() * 100 / percent)
+		r.idle()
+		if most, evicted := r.config.MaxMemoryBytes, r.stats().Evicted; r.UsedBytes() > most+most/32 || (evicted > 0) != mustEvict {
+			t.Errorf("from %d%%: %d of %d bytes are used, and %d keys were evicted", percent, r.UsedBytes(), most, evicted)
+		}
+	}
+}
+
 func TestWarmUpLastsUntilItIsEnded(t *testing.T) {
 	r := newRig(t, "volatile-ttl", 1)
 	r.add("otp:%d", 0, 5000, short)
