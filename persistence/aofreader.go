@@ -16,12 +16,14 @@ const (
 	aofInputBytes = 128 << 10
 	// maxAnnotationBytes is the longest line that is accepted as an annotation.
 	maxAnnotationBytes = 4096
+	// timestampPrefix begins the annotation that Redis writes with aof-timestamp-enabled; Unix seconds follow it.
+	timestampPrefix = "#TS:"
 )
 
 // errEnd reports that a file ends in the middle of something.
 var errEnd = errors.New("it ends in the middle of a command")
 
-// aofReader reads one file of a log, whether it consists of single commands or of blocks.
+// aofReader reads a file of commands, whether they are single or in the blocks of releases up to 1.1.0.
 //
 // Where reading fails, a file torn by a crash looks the same as a damaged one. What follows tells them apart: a block says how
 // much of its file was safe on disk when it was written. If a later block says that the place where reading fails was safe, the
@@ -35,7 +37,6 @@ type aofReader struct {
 	buf     []byte
 	pos     int   // buf[pos:] is still to be read
 	whole   int64 // everything before this offset can be kept
-	ours    bool  // it begins with a block
 	blocks  bool  // it has had a block
 	loaded  *Loaded
 	history *history
@@ -47,9 +48,6 @@ type aofReader struct {
 
 	preloaded int64 // the sink has been told the keys before this offset
 	nextKeys  [preloadedKeys][]byte
-
-	tats      [preloadedKeys]TATRecord // see usualSets
-	collected int                      // how many of them the sink has yet to get
 }
 
 func newAOFReader(path string, file vfs.File, start, size int64) *aofReader {
@@ -64,7 +62,6 @@ func (r *aofReader) at() int64 { return r.offset + int64(r.pos) }
 
 // fill reads at least one more byte; io.EOF if there is none.
 func (r *aofReader) fill() error {
-	r.storeCollected()
 	if r.options.Progress != nil {
 		if err := r.options.Progress(r.loaded.doneBytes+r.offset, r.loaded.totalBytes); err != nil {
 			return readError{err}
@@ -111,7 +108,6 @@ func (r *aofReader) need(n int) error {
 
 // all reads the file to its end, or to a torn tail. Everything up to whole is then intact.
 func (r *aofReader) all() error {
-	defer r.storeCollected()
 	for {
 		if !r.applier.InTransaction() {
 			r.whole = r.at()
@@ -142,24 +138,31 @@ type readError struct{ error }
 
 func (e readError) Unwrap() error { return e.error }
 
+// refuse returns the error that ends a load at this point.
+func (r *aofReader) refuse(reason error) error {
+	trouble, ofDisk := errors.AsType[readError](reason)
+	switch {
+	case isRefusal(reason):
+		return fmt.Errorf("%s: offset %d: %w", r.path, r.at(), reason)
+	case ofDisk:
+		return fmt.Errorf("%s: %w", r.path, trouble.error)
+	case errors.Is(reason, errClock):
+		return &DamageError{File: r.path, Offset: r.at(), Reason: reason.Error(), Advice: adviceClock}
+	}
+	return &DamageError{File: r.path, Offset: r.whole, Reason: reason.Error(), Advice: adviceDamage}
+}
+
 // judge decides what a failure to read at this point means: nil for a torn tail.
 func (r *aofReader) judge(reason error) error {
-	var trouble readError
-	if isRefusal(reason) {
-		return fmt.Errorf("%s: offset %d: %w", r.path, r.at(), reason)
-	}
-	if errors.As(reason, &trouble) {
-		return fmt.Errorf("%s: %w", r.path, trouble.error)
-	}
-	if errors.Is(reason, errClock) {
-		return &DamageError{File: r.path, Offset: r.at(), Reason: reason.Error(), Advice: adviceClock}
+	if _, ofDisk := errors.AsType[readError](reason); ofDisk || isRefusal(reason) || errors.Is(reason, errClock) {
+		return r.refuse(reason)
 	}
 	promised, records, err := r.promisedAfter(r.whole)
 	if err != nil {
 		return err
 	}
 	if promised > r.whole || !r.blocks && reason != errEnd {
-		return &DamageError{File: r.path, Offset: r.whole, Reason: reason.Error(), Advice: adviceDamage}
+		return r.refuse(reason)
 	}
 	r.loaded.TornRecords, r.loaded.TornIn = records, "a command"
 	head := make([]byte, len(blockPrefix))
@@ -171,13 +174,11 @@ func (r *aofReader) judge(reason error) error {
 
 // annotation reads a line that begins with #, and the block that follows if the line is a block's header.
 func (r *aofReader) annotation() error {
-	start := r.at()
 	line, err := r.line()
 	if err != nil {
 		return err
 	}
-	if header, ok := parseBlockHeader(line); ok {
-		r.ours = r.ours || start == 0
+	if header, ok := parseTextHeader(line); ok {
 		return r.block(header)
 	}
 	if bytes.HasPrefix(line, []byte(blockPrefix)) {
@@ -226,13 +227,13 @@ func (r *aofReader) line() ([]byte, error) {
 }
 
 // block verifies a block and then applies its commands.
-func (r *aofReader) block(header blockHeader) error {
+func (r *aofReader) block(header textHeader) error {
 	if err := r.need(int(header.bytes)); err != nil {
 		return err
 	}
 	end := r.pos + int(header.bytes)
 	if !header.covers(r.buf[r.pos:end]) {
-		return errors.New("a block's checksum is wrong")
+		return errBlockChecksum
 	}
 	if r.applier.InTransaction() {
 		return errors.New("a block within a transaction")
@@ -244,7 +245,7 @@ func (r *aofReader) block(header blockHeader) error {
 	if err := r.clock(header.clockNanos, 1, func(int64) { r.history.undatedNanos = 0 }); err != nil {
 		return err
 	}
-	for ; r.pos < end; r.usualSets(end) {
+	for r.pos < end {
 		if err := r.command(end); err != nil {
 			return err
 		}
@@ -279,9 +280,6 @@ func (r *aofReader) command(end int) error {
 			if revision, ok := parseRevision(args); ok && r.blocks {
 				r.loaded.Revision = r.loaded.Revision.Then(revision)
 				return nil
-			}
-			if end == math.MaxInt || string(args[0]) != "SELECT" { // with which each block begins
-				r.storeCollected()
 			}
 			if end == math.MaxInt { // our blocks have no calls
 				r.dateCall(args[0])
@@ -321,7 +319,7 @@ func (r *aofReader) promisedAfter(from int64) (promisedBytes, records int64, err
 		}
 		rest := scan.buf[scan.pos:]
 		lineEnd := bytes.IndexByte(rest[:min(len(rest), annotationBytes)], '\n') + 1
-		header, ok := parseBlockHeader(rest[:lineEnd])
+		header, ok := parseTextHeader(rest[:lineEnd])
 		if ok && header.bytes <= int64(len(rest)-lineEnd) &&
 			header.covers(rest[lineEnd:lineEnd+int(header.bytes)]) {
 			promisedBytes = max(promisedBytes, header.syncedBytes)

@@ -19,7 +19,7 @@ import (
 func realShop(t *testing.T, folder string) *shop {
 	at := onDisk(vfs.OS{})
 	at.Dir = folder
-	s := openShop(t, at, Settings{Policy: Always, Timestamps: true})
+	s := openShop(t, at, Settings{Policy: Always})
 	for i, e := range sample() {
 		s.set(e.db, e.key, e.tat)
 		if i == 100 {
@@ -33,7 +33,7 @@ func realShop(t *testing.T, folder string) *shop {
 	s.del(5, "goes")
 	s.flush(6)
 	must(t, s.pass())
-	must(t, s.log.Close())
+	must(t, s.stop())
 	return s
 }
 
@@ -56,7 +56,7 @@ func TestRedisLoadsOurLog(t *testing.T) {
 	sameState(t, s2.state, s.state)
 	s2.set(0, "ours", later)
 	must(t, s2.pass())
-	must(t, s2.log.Close())
+	must(t, s2.stop())
 	run(t, "redis-check-aof", s.place.manifestPath())
 	client, stop = startRedis(t, folder, "--appendonly", "yes")
 	if got := client.Get(context.Background(), "ours").Val(); got != fmt.Sprint(later) {

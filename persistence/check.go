@@ -57,7 +57,7 @@ func isSnapshot(path string) bool {
 // options would, but continues after a file that can't be loaded. An error is about the disk, or about a manifest that can't be
 // read. The sink decides which strings count as left out: see [Discard].
 func Check(fsys vfs.FS, listing string, fix bool, options LoadOptions, sink Sink) ([]Checked, error) {
-	paths, snapshot := []string{listing}, isSnapshot(listing)
+	paths, kinds, snapshot := []string{listing}, []byte{typeIncremental}, isSnapshot(listing)
 	head, err := readHead(fsys, listing)
 	if err != nil {
 		return nil, err
@@ -67,19 +67,19 @@ func Check(fsys vfs.FS, listing string, fix bool, options LoadOptions, sink Sink
 		if err != nil {
 			return nil, err
 		}
-		paths, snapshot = nil, false
+		paths, kinds, snapshot = nil, nil, false
 		if m.base != nil {
 			m.incrs = append([]listed{*m.base}, m.incrs...)
 		}
 		for _, file := range m.incrs {
-			paths = append(paths, filepath.Join(filepath.Dir(listing), file.name))
+			paths, kinds = append(paths, filepath.Join(filepath.Dir(listing), file.name)), append(kinds, file.kind)
 		}
 	}
 	reports := make([]Checked, len(paths))
 	h := newHistory(options, sink)
 	for i, path := range paths {
 		reports[i].Path = path
-		if err := reports[i].load(fsys, snapshot, h); err != nil && path != listing {
+		if err := reports[i].load(fsys, kinds[i], snapshot, h); err != nil && path != listing {
 			return reports[:i], fmt.Errorf("%s lists %q, which can't be read: %w", listing, filepath.Base(path), withoutPath(err))
 		} else if err != nil {
 			return reports[:i], err
@@ -128,7 +128,7 @@ func readHead(fsys vfs.FS, path string) ([]byte, error) {
 }
 
 // load reads a file. Faults in the file go into the report, and all other errors are returned.
-func (c *Checked) load(fsys vfs.FS, snapshot bool, h *history) error {
+func (c *Checked) load(fsys vfs.FS, kind byte, snapshot bool, h *history) error {
 	file, size, err := openSized(fsys, c.Path)
 	if err != nil {
 		return err
@@ -144,7 +144,7 @@ func (c *Checked) load(fsys vfs.FS, snapshot bool, h *history) error {
 		c.Whole, c.Beyond = size, size-end
 	} else {
 		var part loadedFile
-		part, err = c.Loaded.part(c.Path, file, size, h)
+		part, err = c.Loaded.part(c.Path, kind, file, size, h)
 		c.Whole = part.whole
 	}
 	var more *databasesError

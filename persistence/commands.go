@@ -8,8 +8,8 @@ import (
 	"github.com/cellserver/cellserver/resp"
 )
 
-// Commands encodes effects as commands, by which any Redis repeats them. A log consists of such commands, and so does what a
-// master sends to its replicas. Reset makes an empty one.
+// Commands encodes effects as commands, by which any Redis repeats them. A master sends such commands to its
+// replicas. Reset makes an empty one.
 type Commands struct {
 	Bytes []byte
 	Count int            // of the commands, without SELECT

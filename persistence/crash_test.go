@@ -265,7 +265,7 @@ func (c *trial) crash() {
 		if c.random.IntN(3) == 0 {
 			c.powerFailsSoon()
 		}
-		log, err := OpenLog(c.place, Settings{Policy: c.policy, Timestamps: c.random.IntN(2) == 0}, loaded, c.now)
+		log, err := OpenLog(c.place, Settings{Policy: c.policy}, loaded, c.now)
 		if err != nil {
 			continue
 		}

@@ -48,6 +48,7 @@ const (
 	adviceDamage = "Restore it from a backup"
 	adviceClock  = "Start with accept-machine-clock yes to go on without such clocks"
 	adviceLater  = "Delete that where it was written, and write the file again"
+	adviceStop   = "Start the release that wrote it, and stop that cleanly"
 	adviceSave   = "Have that Valkey write the file again, with BGSAVE or BGREWRITEAOF"
 	adviceTorn   = "Run cellserver check --fix on it, or start with aof-load-truncated yes, to go on without the end"
 )

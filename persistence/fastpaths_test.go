@@ -97,8 +97,8 @@ func TestBlockHeaderHasOneSpelling(t *testing.T) {
 	const line = "#cellserver bytes=117 records=1 clock=1900000000000000000 synced=4096 crc=0123abcd\r\n"
 	accepted := 0
 	check := func(line []byte) {
-		if h, ok := parseBlockHeader(line); ok {
-			if accepted++; !bytes.Equal(h.appendCRC(h.appendFields(nil)), line) {
+		if h, ok := parseTextHeader(line); ok {
+			if accepted++; fmt.Sprintf(textHeaderFormat+"%08x\r\n", h.bytes, h.records, h.clockNanos, h.syncedBytes, h.crc) != string(line) {
 				t.Errorf("%q is taken for %+v", line, h)
 			}
 		}

@@ -1,6 +1,7 @@
 package persistence
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
@@ -119,6 +120,13 @@ func (s *shop) wait(nanos int64) {
 
 // rewrite does a rewrite at once.
 func (s *shop) rewrite() error {
+	return s.rewriteUntil(func(r *Rewrite) error { return r.Finish(nil) })
+}
+
+// stop ends the log as a server does.
+func (s *shop) stop() error { return errors.Join(s.rewriteUntil((*Rewrite).FinishLast), s.log.Close()) }
+
+func (s *shop) rewriteUntil(finish func(*Rewrite) error) error {
 	r, err := s.log.Rewrite(RDBHeader{ClockNanos: s.now})
 	if err != nil {
 		return err
@@ -133,7 +141,7 @@ func (s *shop) rewrite() error {
 			return err
 		}
 	}
-	return r.Finish(nil)
+	return finish(r)
 }
 
 // reload loads what is on disk.

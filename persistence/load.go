@@ -90,7 +90,7 @@ func LoadLog(place Place, options LoadOptions, sink Sink) (*Loaded, error) {
 	}
 	defer file.Close()
 	loaded.files, loaded.totalBytes = []string{path}, size
-	part, err := loaded.part(path, file, size, h)
+	part, err := loaded.part(path, typeIncremental, file, size, h)
 	if err == nil && part.whole < size {
 		err = loaded.torn(path, part, options)
 	}
@@ -140,7 +140,7 @@ func (l *Loaded) parts(place Place, h *history) error {
 		h.laterFiles = h.laterFiles[1:]
 		path := place.path(listing.name)
 		before := l.Records + l.OtherCommands
-		part, err := l.part(path, opened[i], sizes[i], h)
+		part, err := l.part(path, listing.kind, opened[i], sizes[i], h)
 		if err != nil {
 			return err
 		}
@@ -173,11 +173,13 @@ func withoutPath(err error) error {
 	return err
 }
 
-// part loads one file, in whatever format, and returns how much of it is intact.
-func (l *Loaded) part(path string, file vfs.File, size int64, h *history) (loadedFile, error) {
+// part loads one file, in whatever format, and returns how much of it is intact. kind is its type in the manifest.
+func (l *Loaded) part(path string, kind byte, file vfs.File, size int64, h *history) (loadedFile, error) {
 	start := int64(0)
-	magic := make([]byte, len(rdbMagic))
-	if n, _ := file.ReadAt(magic, 0); startsRDB(string(magic[:n])) {
+	head := make([]byte, len(compactMagic))
+	n, _ := file.ReadAt(head, 0)
+	isCompact := kind == typeCompact || string(head[:n]) == compactMagic
+	if !isCompact && startsRDB(string(head[:min(n, len(rdbMagic))])) {
 		var err error
 		if start, err = l.rdb(path, file, h.options, h.applier.Sink); err != nil {
 			return loadedFile{}, err
@@ -189,9 +191,14 @@ func (l *Loaded) part(path string, file vfs.File, size int64, h *history) (loade
 	r.applier.Source, r.applier.ChangeScripts = l, l.changeScripts
 	l.keptPlain = r.applier.keepsPlain()
 	r.applier.Restart(0)
-	err := r.all()
-	l.doneBytes += size
-	return loadedFile{size: size, whole: r.whole, ours: r.ours && start == 0}, err
+	defer func() { l.doneBytes += size }()
+	if !isCompact {
+		err := r.all()
+		return loadedFile{size: size, whole: r.whole}, err
+	}
+	compact := &compactReader{aofReader: r}
+	err := compact.all()
+	return loadedFile{size: size, whole: r.whole, takesMore: kind == typeCompact && r.whole > 0, seed: compact.header.seed}, err
 }
 
 // torn records a torn tail, or refuses it.

@@ -406,14 +406,9 @@ func TestExamples(t *testing.T) {
 func TestImpossibleClocks(t *testing.T) {
 	disk := vfstest.NewDisk(1)
 	number := func(n int64) string { return string(appendString(nil, fmt.Append(nil, n))) }
-	block := func(clock int64) string {
-		e := encoder{}
-		e.begin(clock, 0)
-		var b Batch
-		b.Set(0, 1, []byte("k"), later)
-		e.batch(&b, 0, 1)
-		e.end()
-		return string(e.buf)
+	block := func(clock int64) string { return textBlock(clock, 0, "SET k "+withExpiry(later)) }
+	compact := func(fileClock, blockClock int64) string {
+		return compactFile(fileClock, blockClock, []byte{byte(deleteRecord), 0, 0, 1, 'k'})
 	}
 	for _, c := range []struct {
 		name, content string
@@ -440,6 +435,10 @@ func TestImpossibleClocks(t *testing.T) {
 		{"appendonly.aof", block(latestClock + 1), -1},
 		{"appendonly.aof", block(now) + block(math.MaxInt64), -1},
 		{"appendonly.aof", block(-1), -1},
+		{"appendonly.aof", compact(now, latestClock), latestClock},
+		{"appendonly.aof", compact(now, latestClock+1), -1},
+		{"appendonly.aof", compact(now, -1), -1},
+		{"appendonly.aof", compact(latestClock+1, now), -1},
 	} {
 		putFile(t, disk, ".", c.name, c.content)
 		load := func(options LoadOptions) (*Loaded, error) {
@@ -558,9 +557,9 @@ func blocks(t *testing.T, changes int) (*shop, string) {
 	return s, s.file("appendonly.aof.1.incr.aof")
 }
 
-// TestOwnTornTail cuts a log of ours anywhere, and puts zeros in place of its end: whole blocks are loaded.
-func TestOwnTornTail(t *testing.T) {
-	s, content := blocks(t, 3)
+// TestTextTornTail cuts a log of 1.1.0 anywhere, and puts zeros in place of its end: whole blocks are loaded.
+func TestTextTornTail(t *testing.T) {
+	s, content := textBlocks(t, 3)
 	first := strings.Index(content[1:], blockPrefix) + 1
 	for size := first; size < len(content); size++ {
 		for _, zeros := range []int{0, 5000} {
@@ -582,7 +581,12 @@ func TestOwnTornTail(t *testing.T) {
 // no difference.
 func TestOwnDamage(t *testing.T) {
 	s, content := blocks(t, 3)
-	lastBlock := strings.LastIndex(content, blockPrefix)
+	turnEachBit(t, s, content, len(content)-(len(content)-fileHeaderBytes)/3)
+	s, content = textBlocks(t, 3)
+	turnEachBit(t, s, content, strings.LastIndex(content, blockPrefix))
+}
+
+func turnEachBit(t *testing.T, s *shop, content string, lastBlock int) {
 	path := s.place.path("appendonly.aof.1.incr.aof")
 	refused := 0
 	for i := range content {
@@ -656,32 +660,29 @@ func TestLoadProgress(t *testing.T) {
 
 func FuzzLoadLog(f *testing.F) {
 	f.Add([]byte(respOf("SELECT 1", "SET k 1900000100000000000 PXAT 1900000100000", "#TS:5", "CL.THROTTLE k 1 1 1", "MULTI", "DEL k", "EXEC")))
-	e := encoder{}
-	e.begin(now, 0)
-	var b Batch
-	b.Set(1, 1, []byte("k"), later)
-	b.SetString(1, 2, []byte("s"), []byte("5"), NoExpiry)
-	e.batch(&b, 0, 2)
-	e.end()
 	f.Add([]byte(respOf("SET k 1 PXAT 5", "INCR k", "PERSIST k", "APPEND k x", "RENAME k j")))
-	f.Add(append(e.buf, e.buf...))
-	f.Fuzz(func(t *testing.T, content []byte) {
-		at := logOf(t, string(content))
-		_, _ = LoadLog(at, loadOptions, newLimitsState()) // which panics at what it cannot keep
-		first := newState()
-		loaded, err := LoadLog(at, loadOptions, first)
-		if err != nil {
-			return
-		}
-		log, err := OpenLog(at, Settings{Policy: Always}, loaded, now)
-		must(t, err)
-		must(t, log.Close())
-		options := loadOptions
-		options.TruncatedOK = false
-		again := newState()
-		if _, err := LoadLog(at, options, again); err != nil {
-			t.Fatal(err)
-		}
-		sameState(t, again, first)
-	})
+	f.Add([]byte(textBlock(now, 0, "SELECT 1", "SET k "+withExpiry(later)) + textBlock(now, 0, "SET s 5")))
+	f.Add([]byte(compactFile(now, now, everyRecord(), everyRecord())))
+	f.Fuzz(func(t *testing.T, content []byte) { loadsAlikeTwice(t, string(content)) })
+}
+
+// loadsAlikeTwice: a load of any increment ends with an error, or a start leaves a sound log with the same keys.
+func loadsAlikeTwice(t *testing.T, content string) {
+	at := logOf(t, content)
+	_, _ = LoadLog(at, loadOptions, newLimitsState()) // which panics at what it cannot keep
+	first := newState()
+	loaded, err := LoadLog(at, loadOptions, first)
+	if err != nil {
+		return
+	}
+	log, err := OpenLog(at, Settings{Policy: Always}, loaded, now)
+	must(t, err)
+	must(t, log.Close())
+	options := loadOptions
+	options.TruncatedOK = false
+	again := newState()
+	if _, err := LoadLog(at, options, again); err != nil {
+		t.Fatal(err)
+	}
+	sameState(t, again, first)
 }

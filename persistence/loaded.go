@@ -52,7 +52,9 @@ type Loaded struct {
 type loadedFile struct {
 	size  int64
 	whole int64 // without a torn tail
-	ours  bool  // it begins with a block
+
+	takesMore bool   // it is a compact one with its whole header
+	seed      uint32 // of that header
 }
 
 // Warning says in one line what was left out and why; "" if nothing was left out except expired keys.

@@ -28,7 +28,7 @@ const (
 // ErrClosed is returned by a closed log.
 var ErrClosed = errors.New("the append only file is closed")
 
-// Log is an append-only file in Redis's multi-part format. All methods are safe for concurrent use. Only Commit, Flush, Persist,
+// Log is an append-only file in several parts, as in Redis. All methods are safe for concurrent use. Only Commit, Flush, Persist,
 // Retry, Tick, Rewrite, Finish and Close wait for the disk.
 type Log struct {
 	place  Place
@@ -188,7 +188,12 @@ func (l *Log) writeQueue(maySync bool) {
 	var records uint64
 	var err error
 	l.unlocked(func() {
-		records, err = l.disk.append(items, end, settings, clock)
+		if settings.Policy == Always {
+			if err = l.disk.intact(); err != nil {
+				return
+			}
+		}
+		records, err = l.disk.append(items, end, clock)
 		if err == nil && settings.Policy != Always {
 			l.disk.answered = l.disk.size
 		}
@@ -334,7 +339,7 @@ func (l *Log) Tick(nowNanos int64) {
 	}
 	if nowNanos-l.lookNanos >= lookEvery && !l.closed && !l.busy && l.tryLockListing() {
 		l.lookNanos = nowNanos
-		l.look()
+		l.look(l.disk.look)
 		l.unlockListing()
 	}
 	idle := len(l.queue) == 0 && l.offset <= l.writtenOffset && !l.owesSync(l.settings)
@@ -362,11 +367,11 @@ func (l *Log) followClockBack(nowNanos int64) {
 }
 
 // look checks whether the files are as the log left them. The caller holds mu, which is released meanwhile.
-func (l *Log) look() {
+func (l *Log) look(check func() error) {
 	l.acquire()
 	defer l.release()
 	var err error
-	l.unlocked(func() { err = l.disk.look() })
+	l.unlocked(func() { err = check() })
 	if err != nil {
 		l.note(err)
 		l.updateSizes()

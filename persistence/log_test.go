@@ -67,37 +67,6 @@ func TestPolicyNames(t *testing.T) {
 	}
 }
 
-// TestLogFormat shows a whole log.
-func TestLogFormat(t *testing.T) {
-	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always, Timestamps: true})
-	s.set(0, "k", 1900000000000000001)
-	s.set(3, "k", later)
-	must(t, s.pass())
-	s.del(0, "k")
-	s.flush(3)
-	must(t, s.pass())
-	got := s.file("appendonly.aof.manifest")
-	if want := "file appendonly.aof.1.base.rdb seq 1 type b\nfile appendonly.aof.1.incr.aof seq 1 type i\n"; got != want {
-		t.Errorf("%q, want %q", got, want)
-	}
-	want := "#cellserver bytes=0 records=0 clock=1900000000000000000 synced=0 crc=1de198e3\r\n" +
-		"#TS:1900000000\r\n" +
-		"#cellserver bytes=198 records=2 clock=1900000000000000000 synced=79 crc=b66b6d70\r\n" +
-		"*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n*5\r\n$3\r\nSET\r\n$1\r\nk\r\n$19\r\n1900000000000000001\r\n$4\r\nPXAT\r\n$13\r\n1900000000001\r\n" +
-		"*2\r\n$6\r\nSELECT\r\n$1\r\n3\r\n*5\r\n$3\r\nSET\r\n$1\r\nk\r\n$19\r\n1900000100000000000\r\n$4\r\nPXAT\r\n$13\r\n1900000100000\r\n" +
-		"#cellserver bytes=83 records=2 clock=1900000000000000000 synced=375 crc=62ed1f5f\r\n" +
-		"*2\r\n$6\r\nSELECT\r\n$1\r\n3\r\n*1\r\n$7\r\nFLUSHDB\r\n*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n*2\r\n$3\r\nDEL\r\n$1\r\nk\r\n"
-	if got := s.file("appendonly.aof.1.incr.aof"); got != want {
-		t.Errorf("%s\nwant\n%s", got, want)
-	}
-	must(t, s.log.Close())
-	got2, loaded := s.reload()
-	sameState(t, got2, s.state)
-	if loaded.ClockNanos != now || loaded.Records != 4 || loaded.Warning() != "" {
-		t.Errorf("%+v", loaded)
-	}
-}
-
 // TestCoalescing: a key that changes a thousand times within a second costs one record.
 func TestCoalescing(t *testing.T) {
 	for _, policy := range []Policy{EverySecond, No} {
@@ -410,14 +379,14 @@ func TestLongIncrementsDelayNoRewrite(t *testing.T) {
 		must(t, err)
 		s.follow(OpenLog(s.place, settings, loaded, s.now))
 	}
-	fill(RewriteLagBytes / 2)
+	fill(startingIncrementBytes / 2)
 	must(t, s.rewrite())
 	base := s.log.Stats().BaseBytes
-	fill(RewriteLagBytes)
+	fill(startingIncrementBytes)
 	if restart(); s.log.RewriteDue(s.now) {
 		t.Error("due without any growth")
 	}
-	fill(3*base + RewriteLagBytes)
+	fill(3*base + startingIncrementBytes)
 	if restart(); !s.log.RewriteDue(s.now) {
 		t.Errorf("not due at %+v", s.log.Stats())
 	}

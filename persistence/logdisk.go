@@ -72,6 +72,9 @@ type newBase struct {
 	offset int64  // the log's replication offset when the rewrite began
 	doomed error  // why it can no longer become the log's base
 
+	position uint64 // of the log when the rewrite began
+	isLast   bool   // see FinishLast
+
 	revision revision.Revision // in its header
 }
 
@@ -82,21 +85,15 @@ type trailer struct {
 }
 
 // append writes the items and then the trailer. If it fails, the file is as it was before, or abandoned.
-func (d *disk) append(items []item, end trailer, settings Settings, clockNanos int64) (records uint64, err error) {
+func (d *disk) append(items []item, end trailer, clockNanos int64) (records uint64, err error) {
 	d.assertIncrement()
 	if d.file == nil {
 		return 0, errNoIncrement
 	}
-	if err := d.intact(); err != nil {
-		return 0, err
-	}
-	d.encoder.timestamps = settings.Timestamps
 	d.encoder.begin(clockNanos, d.synced)
 	start := d.size
-	lastSecond := d.encoder.lastSecond
 	if records, err = d.write(items, end); err != nil {
 		d.size = start
-		d.encoder.lastSecond = lastSecond
 		if cutErr := d.file.Truncate(start); cutErr != nil {
 			d.giveUp()
 		}
@@ -127,7 +124,7 @@ func (d *disk) write(items []item, end trailer) (records uint64, err error) {
 		for from := 0; from < len(i.batch.records); from += recordsAtOnce {
 			to := min(from+recordsAtOnce, len(i.batch.records))
 			e.batch(i.batch, from, to)
-			if len(e.buf) >= writeBytes {
+			if e.finished >= writeBytes {
 				if err := d.drain(); err != nil {
 					return 0, err
 				}
@@ -147,12 +144,13 @@ func (d *disk) write(items []item, end trailer) (records uint64, err error) {
 
 // drain writes the finished blocks.
 func (d *disk) drain() error {
-	if len(d.encoder.buf) == 0 {
+	e := &d.encoder
+	if e.finished == 0 {
 		return nil
 	}
-	n, err := d.file.Write(d.encoder.buf)
+	n, err := d.file.Write(e.buf[:e.finished])
 	d.size += int64(n)
-	d.encoder.buf = d.encoder.buf[:0]
+	e.drop()
 	return err
 }
 
@@ -236,6 +234,9 @@ var errLost = errors.New("the file was removed or changed by another program")
 
 // intact abandons the log unless the increment still has its name and is exactly as long as what was written to it.
 func (d *disk) intact() error {
+	if d.file == nil {
+		return nil
+	}
 	if size, named, err := d.file.Status(); err == nil && (!named || size != d.size) {
 		return d.lose(d.place.path(d.current.name))
 	}
@@ -249,28 +250,25 @@ func (d *disk) lose(path string) error {
 	return fmt.Errorf("%s: %w", path, errLost)
 }
 
-// A newIncrement is an increment whose name and first, empty block are on disk: a file that begins with a block is recognizably
-// ours, whatever a crash does to the rest. It is not in the manifest yet.
+// A newIncrement is an increment whose name and header are on disk. It is not in the manifest yet.
 type newIncrement struct {
 	listed
 	file vfs.File
-	size int64
+	seed uint32
 }
 
 // createIncrement creates the next increment. Of the disk, it uses only incrSeq.
 func (d *disk) createIncrement(clockNanos int64) (*newIncrement, error) {
 	d.assertManifest()
 	d.incrSeq++
-	next := &newIncrement{listed: listed{name: d.place.incrName(d.incrSeq), seq: d.incrSeq, kind: typeIncremental}}
+	next := &newIncrement{listed: listed{name: d.place.incrName(d.incrSeq), seq: d.incrSeq, kind: typeCompact}}
 	var err error
 	if next.file, err = d.place.FS.Create(d.place.path(next.name)); err != nil {
 		return nil, err
 	}
-	header := blockHeader{clockNanos: clockNanos}
-	line := header.appendFields(nil)
-	header.crc = checksum(line, nil)
-	line = header.appendCRC(line)
-	if _, err = next.file.Write(line); err == nil {
+	head, header := appendFileHeader(nil, clockNanos)
+	next.seed = header.seed
+	if _, err = next.file.Write(head); err == nil {
 		err = next.file.Sync()
 	}
 	if err == nil {
@@ -280,7 +278,6 @@ func (d *disk) createIncrement(clockNanos int64) (*newIncrement, error) {
 		d.discard(next)
 		return nil, err
 	}
-	next.size = int64(len(line))
 	return next, nil
 }
 
@@ -294,8 +291,8 @@ func (d *disk) discard(unused *newIncrement) {
 // use makes an increment the one being written.
 func (d *disk) use(next *newIncrement) {
 	d.assertIncrement()
-	d.file, d.current, d.size, d.synced = next.file, next.listed, next.size, next.size
-	d.answered, d.encoder.lastSecond = 0, 0
+	d.file, d.current, d.size, d.synced = next.file, next.listed, int64(fileHeaderBytes), int64(fileHeaderBytes)
+	d.answered, d.encoder.seed = 0, next.seed
 	d.unlisted = next.name
 }
 

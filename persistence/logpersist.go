@@ -38,7 +38,8 @@ func (l *Log) Persist() error {
 		case err != nil:
 			return err
 		case l.written >= position && (!always || l.durable >= position):
-			return nil
+			l.look(l.disk.intact)
+			return l.trouble()
 		case l.busy:
 			l.free.Wait()
 		default:

@@ -64,7 +64,6 @@ func (p *Place) seqOf(name, suffix string) (seq int64, ok bool) {
 // Settings may change while the log is in use.
 type Settings struct {
 	Policy            Policy
-	Timestamps        bool  // aof-timestamp-enabled: Redis's annotation of the time, in addition to ours
 	RewritePercentage int   // auto-aof-rewrite-percentage: growth since the last rewrite that triggers the next; 0: never
 	RewriteMinBytes   int64 // auto-aof-rewrite-min-size
 }

@@ -1,23 +1,13 @@
 package persistence
 
-import (
-	"bytes"
+import "github.com/cellserver/cellserver/internal/replication/revision"
 
-	"github.com/cellserver/cellserver/internal/replication/revision"
-	"github.com/cellserver/cellserver/resp"
-)
-
-// The files of a cluster's node record the revision of their keys. An RDB file has the field auxRevision.
-// In a log, each write of changes ends with
-//
-//	DEL cellserver:rev cellserver:rev:5f3a9c01:12:34567
-//
-// which is harmless to Redis and earlier releases, for the reasons given at offsetKey. Releases up to 1.1.0
-// wrote a revision from outside the cluster into a second field, auxAlone, which comes later and so wins.
+// The files of a cluster's node record the revision of their keys. An RDB file has the field auxRevision,
+// and in a log, each write of changes ends with a record. Releases up to 1.1.0 wrote a revision from outside
+// the cluster into a second field, auxAlone, which comes later and so wins.
 const (
 	auxRevision = "cellserver-revision"
 	auxAlone    = "cellserver-alone"
-	revisionKey = "cellserver:rev"
 )
 
 // revisions are those of a log's files. Each is zero until this process has written one.
@@ -77,23 +67,8 @@ func (l *Log) writeLastRevision() {
 		return
 	}
 	var err error
-	l.unlocked(func() { _, err = l.disk.append(nil, trailer{revision: last}, Settings{}, l.clock.Load()) })
+	l.unlocked(func() { _, err = l.disk.append(nil, trailer{revision: last}, l.clock.Load()) })
 	if err == nil {
 		l.revisions.written = last
 	}
-}
-
-// revision encodes the record of a revision.
-func (e *encoder) revision(r revision.Revision) {
-	var buf [len(revisionKey) + 1 + revision.MaxBytes]byte
-	value := r.Append(append(buf[:0], revisionKey+":"...))
-	e.commands.Bytes = resp.AppendCommand(e.commands.Bytes, [][]byte{[]byte("DEL"), []byte(revisionKey), value})
-}
-
-// parseRevision returns the revision if the command is the record of one.
-func parseRevision(words [][]byte) (r revision.Revision, ok bool) {
-	if len(words) != 3 || string(words[0]) != "DEL" || string(words[1]) != revisionKey {
-		return r, false
-	}
-	return revision.Parse(string(bytes.TrimPrefix(words[2], []byte(revisionKey+":")))), true
 }

@@ -11,8 +11,8 @@ import (
 // This file detects that another program has removed, replaced or changed the files of a log in use. Writing and syncing still
 // succeed then, but a start would find nothing, or the wrong data.
 
-// lookEvery is how often the names of all files are checked. Before each write only the increment is checked, which takes one
-// system call.
+// lookEvery is how often the names of all files are checked. Persist and each write under Always check only the increment, which
+// takes one system call.
 const lookEvery = int64(time.Second)
 
 // look abandons the log unless the files that a start would need still have their names and the manifest lists them. If it

@@ -12,7 +12,7 @@ import (
 	"github.com/cellserver/cellserver/internal/sys/vfs/vfstest"
 )
 
-// accidents are what other programs do to the files of a log, in its folder. The next write notices those marked brief, and
+// accidents are what other programs do to the files of a log, in its folder. Persist and the next write under Always notice those marked brief, and
 // lookEvery is enough for all.
 var accidents = []struct {
 	name  string
@@ -87,6 +87,14 @@ func TestLostFiles(t *testing.T) {
 				if err := s.pass(); !errors.Is(err, errLost) {
 					t.Fatalf("%s: a write after it: %v", accident.name, err)
 				}
+			}
+			if policy != Always { // a write must not hide the accident
+				s.set(0, "during", later)
+				s.shard("during").Append()
+				s.log.Flush()
+			}
+			if policy == EverySecond && accident.brief && !errors.Is(s.log.Persist(), errLost) {
+				t.Fatalf("%s: Persist has not noticed it", accident.name)
 			}
 			s.wait(lookEvery + second/5)
 			err := s.log.Err()

@@ -26,7 +26,10 @@ const (
 const (
 	typeBase        = 'b'
 	typeHistory     = 'h' // no longer needed, to be removed
-	typeIncremental = 'i'
+	typeIncremental = 'i' // an increment of commands
+	// typeCompact is an increment in our own format. Redis and releases up to 1.1.0 refuse a manifest with
+	// this type, so none of them can take the file for a torn tail, or prefer an older snapshot to it.
+	typeCompact = 'c'
 )
 
 // listed is an entry in a manifest.
@@ -115,7 +118,7 @@ func (m *manifest) add(file listed) error {
 		m.base = &file
 	case typeHistory:
 		m.history = append(m.history, file)
-	case typeIncremental:
+	case typeIncremental, typeCompact:
 		if n := len(m.incrs); n > 0 && file.seq <= m.incrs[n-1].seq {
 			return errors.New("increments are not in order")
 		}

@@ -115,7 +115,7 @@ func (d *disk) nextIncrement(next *preparedIncrement) error {
 // replaces.
 func (d *disk) carryOffset(written *newBase, clockNanos int64) (err error) {
 	if written.doomed == nil && written.offset > 0 {
-		_, err = d.append(nil, trailer{offset: written.offset}, Settings{}, clockNanos)
+		_, err = d.append(nil, trailer{offset: written.offset}, clockNanos)
 	}
 	return err
 }

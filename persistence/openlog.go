@@ -109,7 +109,7 @@ func (d *disk) resume(found *Loaded, nowNanos int64) error {
 	}
 	for i, file := range d.manifest.incrs {
 		size := found.incrs[i].whole
-		goOn := i == len(d.manifest.incrs)-1 && found.incrs[i].ours
+		goOn := i == len(d.manifest.incrs)-1 && found.incrs[i].takesMore
 		if !goOn && size == found.incrs[i].size {
 			d.earlierBytes += size
 			continue
@@ -123,6 +123,7 @@ func (d *disk) resume(found *Loaded, nowNanos int64) error {
 		}
 		if err == nil && goOn {
 			d.file, d.current, d.size, d.synced = opened, file, size, size
+			d.encoder.seed = found.incrs[i].seed
 			break
 		}
 		d.earlierBytes += size

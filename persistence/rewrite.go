@@ -13,10 +13,9 @@ var ErrRewriting = errors.New("ERR Background append only file rewriting already
 // others after it. The rewrite has to be started again.
 var ErrSwapped = errors.New("databases were exchanged during the rewrite")
 
-// RewriteLagBytes is by how much a rewrite's increment may be longer than its base so far. Beyond
-// that, the caller should hurry. The files then never take more than about five times a base: the
-// old one, twice that in old increments, the new one, and its increment.
-const RewriteLagBytes = 1 << 20
+// startingIncrementBytes is how much longer than the base the increments may be after a rewrite or a start,
+// without that counting as growth.
+const startingIncrementBytes = 1 << 20
 
 // Rewrite makes a new base for a log, piece by piece. Only one goroutine may use Write and Finish.
 //
@@ -46,7 +45,7 @@ func (l *Log) RewriteDue(nowNanos int64) bool {
 	// Growth is a share of the base, not of all files as in Redis. Nor can a slow rewrite or a restart,
 	// which both begin with long increments, put the next rewrite off without bound.
 	total, base := l.disk.total(), max(l.disk.baseBytes, 1)
-	growth := total - min(l.disk.rewriteBytes, 2*base+RewriteLagBytes)
+	growth := total - min(l.disk.rewriteBytes, 2*base+startingIncrementBytes)
 	percentage := int64(l.settings.RewritePercentage)
 	return percentage > 0 && total > l.settings.RewriteMinBytes && growth*100/base >= percentage
 }
@@ -116,7 +115,7 @@ func (l *Log) Rewrite(header RDBHeader) (*Rewrite, error) {
 		l.rewriteFailed(err)
 		return nil, err
 	}
-	base.offset, base.revision = l.offset, header.Revision
+	base.offset, base.revision, base.position = l.offset, header.Revision, l.written
 	l.disk.rewrite = base
 	l.updateSizes()
 	return &Rewrite{log: l, base: base, swaps: swaps}, nil
@@ -204,7 +203,14 @@ func (r *Rewrite) Finish(pause func() bool) error {
 func (l *Log) switchBase(base *newBase) (err error) {
 	d := &l.disk
 	l.settle()
-	l.unlocked(func() { err = d.carryOffset(base, l.clock.Load()) })
+	switch {
+	case !base.isLast:
+		l.unlocked(func() { err = d.carryOffset(base, l.clock.Load()) })
+	case l.appended > base.position:
+		err = errNotLast
+	default:
+		l.unlocked(func() { err = d.emptyIncrement(base) })
+	}
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"strconv"
 
 	"github.com/cellserver/cellserver/internal/script/scriptlog"
-	"github.com/cellserver/cellserver/resp"
 )
 
 // Package scriptlog has the records of stored scripts. An RDB file has their number in the field auxScripts,
@@ -41,12 +40,6 @@ func (l *Log) AppendScriptRecord(words [][]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.enqueue(item{script: words})
-}
-
-// script encodes such a record.
-func (e *encoder) script(words [][]byte) {
-	e.commands.Bytes = resp.AppendCommand(e.commands.Bytes, words)
-	e.endFull()
 }
 
 func (r *rdbReader) auxScript() error {

@@ -128,6 +128,11 @@ func (s *AOFStamp) add(fsys vfs.FS, path string) error {
 		s.ClockNanos = max(s.ClockNanos, r.found.ClockNanos)
 		return nil
 	}
+	if header, err := readFileHeader(file); err == nil {
+		clockNanos, err := lastClock(file, size, header)
+		s.ClockNanos = max(s.ClockNanos, clockNanos)
+		return err
+	}
 	tail := make([]byte, min(size, maxBlockBytes))
 	if _, err := io.ReadFull(io.NewSectionReader(file, size-int64(len(tail)), size), tail); err != nil {
 		return err
@@ -136,7 +141,7 @@ func (s *AOFStamp) add(fsys vfs.FS, path string) error {
 	return nil
 }
 
-// lastBlockClock returns the clock of the last sound block in the end of an increment, or 0. It steps
+// lastBlockClock returns the clock of the last sound block in the end of an increment of commands, or 0. It steps
 // over whole blocks, since a key or a value can look like one.
 func lastBlockClock(tail []byte) (clockNanos int64) {
 	for {
@@ -148,7 +153,7 @@ func lastBlockClock(tail []byte) (clockNanos int64) {
 		if end == start {
 			return clockNanos
 		}
-		header, ok := parseBlockHeader(tail[start:end])
+		header, ok := parseTextHeader(tail[start:end])
 		tail = tail[end:]
 		if ok && header.bytes <= int64(len(tail)) && header.covers(tail[:header.bytes]) {
 			clockNanos, tail = header.clockNanos, tail[header.bytes:]

@@ -1,7 +1,6 @@
 package persistence
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -17,23 +16,19 @@ func TestStepIsOneBlock(t *testing.T) {
 	const steps, keysEach = 40, 50
 	for step := range steps {
 		for i := range keysEach * len(shards) {
-			key := fmt.Sprintf("step%02d.%d%s", step, i, strings.Repeat("x", 200))
+			key := fmt.Sprintf("%d%s%d.%d", i, strings.Repeat("x", 200), step, i)
 			shards[i%len(shards)].Set(0, uint64(i), []byte(key), later)
 		}
 		AppendTogether(shards, 0)
 	}
 	s.log.Flush()
-	blocks := bytes.Split([]byte(s.file("appendonly.aof.1.incr.aof")), []byte(blockPrefix))
-	if len(blocks) < 5 {
-		t.Fatalf("only %d blocks", len(blocks))
+	counts := recordsOfBlocks(t, s.file("appendonly.aof.1.incr.aof"))
+	if len(counts) < 5 {
+		t.Fatalf("only %d blocks", len(counts))
 	}
-	for step := range steps {
-		most := 0
-		for _, block := range blocks {
-			most = max(most, bytes.Count(block, fmt.Appendf(nil, "step%02d.", step)))
-		}
-		if most != keysEach*len(shards) {
-			t.Errorf("step %d: no block has more than %d of its keys", step, most)
+	for i, count := range counts {
+		if count%(keysEach*len(shards)) != 0 {
+			t.Errorf("block %d has %d records", i, count)
 		}
 	}
 }

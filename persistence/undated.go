@@ -39,6 +39,9 @@ func (r *aofReader) dateCall(name []byte) {
 // nextTime returns the first time that a file records from an offset on, or 0. It leaves it to the load to
 // report damage.
 func (h *history) nextTime(f logFile, offset int64) int64 {
+	if header, err := readFileHeader(f.file); err == nil && IsClock(header.clockNanos) {
+		return header.clockNanos
+	}
 	noStrings := Discard(func([]byte) bool { return false }) // so that the shadow stays empty
 	ahead := newHistory(LoadOptions{NowNanos: h.options.NowNanos, Databases: h.options.Databases}, noStrings)
 	ahead.undatedNanos = h.options.NowNanos // so that it does not look ahead itself

@@ -36,7 +36,6 @@ func LogSettings(c *config.Config) persistence.Settings {
 	}
 	return persistence.Settings{
 		Policy:            policy,
-		Timestamps:        c.AOFTimestampEnabled,
 		RewritePercentage: c.AutoAOFRewritePercentage,
 		RewriteMinBytes:   c.AutoAOFRewriteMinSize,
 	}

@@ -90,11 +90,20 @@ func open(name string, flag int) (File, error) {
 }
 
 // Create opens a file for writing, and creates or empties it.
-func (OS) Create(name string) (File, error) { return open(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC) }
+func (OS) Create(name string) (File, error) { return open(name, forWriting()|os.O_CREATE|os.O_TRUNC) }
 
-// Append opens an existing file for writing at its end. It does not use O_APPEND, because Windows can't truncate such a file.
+// forWriting returns the flags of a file that is written. If another program cuts one with O_APPEND, it stays
+// too short, so Status shows that at any later time. Windows can't truncate such a file.
+func forWriting() int {
+	if runtime.GOOS == "windows" {
+		return os.O_WRONLY
+	}
+	return os.O_WRONLY | os.O_APPEND
+}
+
+// Append opens an existing file for writing at its end.
 func (OS) Append(name string) (File, error) {
-	file, err := open(name, os.O_WRONLY)
+	file, err := open(name, forWriting())
 	if err != nil {
 		return nil, err
 	}
