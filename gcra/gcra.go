@@ -76,11 +76,8 @@ type Limit struct {
 	SolePeriod bool
 
 	// These mean nothing unless Window is set.
-	Kind WindowKind
-	// LowestCount, if above 0, says that later calls may have a count as low as that. It changes no
-	// decision, but bounds what package engine may leave unwritten.
-	LowestCount uint32
-	Calendar    *Calendar // if set, it takes the place of Period; only for Fixed windows
+	Kind     WindowKind
+	Calendar *Calendar // if set, it takes the place of Period; only for Fixed windows
 }
 
 // A WindowKind is a way to count in windows. This package decides only on Fixed ones: the others

@@ -192,7 +192,7 @@ func TestWhatIsKept(t *testing.T) {
 			spends(s)
 			s.do("DEBUG ADVANCE-CLOCK 1000")
 		}, 0, 0},
-		{"appendfsync always", []string{"--appendonly", "yes", "--appendfsync", "always", "--aof-slack-percent", "0.1"}, spends, 1, 1},
+		{"appendfsync always", []string{"--appendonly", "yes", "--appendfsync", "always"}, spends, 1, 1},
 
 		{"read-only", nil, startsOnBadDisk(nil, (*site).makeReadOnly), 1, 1},
 		{"read-only with a snapshot", nil, startsOnBadDisk((*site).spendWithoutAOF, (*site).makeReadOnly), 2, 2},

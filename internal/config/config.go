@@ -107,13 +107,11 @@ type Storage struct {
 	HasDefaultAOF            bool // AppendOnly is true although nobody has asked for it
 	AppendDirname            string
 	AppendFilename           string
-	AppendFsync              string  // everysec, always or no
-	AOFMinTTLSeconds         int     // limits that are whole again within this time stay out of the AOF
-	AOFSlackPercent          float64 // of its count, which the AOF may lack of a window or sliding counter
-	AutoAOFRewritePercentage int     // 0: never by itself
+	AppendFsync              string // everysec, always or no
+	AOFMinTTLSeconds         int    // limits that are whole again within this time stay out of the AOF
+	AutoAOFRewritePercentage int    // 0: never by itself
 	AutoAOFRewriteMinSize    int64
 	AOFLoadTruncated         bool
-	AOFTimestampEnabled      bool
 	StrictLoad               bool // a file that holds anything but limiter keys stops the start
 	AcceptMachineClock       bool // trust the machine's clock where the files' clock is ahead of it
 }

@@ -49,10 +49,9 @@ func (c *Config) leaveDefaultAOF() {
 func (c *Config) Saves() bool { return c.AppendOnly || len(c.Save) > 0 }
 
 // SkippingDirectives decide which calls the AOF skips.
-var SkippingDirectives = []string{"appendonly", "appendfsync", "aof-min-ttl", "aof-slack-percent", "sync-replicas"}
+var SkippingDirectives = []string{"appendonly", "appendfsync", "aof-min-ttl", "sync-replicas"}
 
-// WritesEveryCall returns the condition under which the AOF skips nothing, whatever aof-min-ttl and
-// aof-slack-percent say, or "".
+// WritesEveryCall returns the condition under which the AOF skips nothing, whatever aof-min-ttl says, or "".
 func (c *Config) WritesEveryCall() (condition string) {
 	switch {
 	case c.SyncReplicas > 0:

@@ -51,6 +51,23 @@ func TestMissingIsTold(t *testing.T) {
 	}
 }
 
+// TestFormerDirectivesHaveNoEffect: a file that 1.1.0 obeyed still loads, and the log says so if it asks for anything.
+func TestFormerDirectivesHaveNoEffect(t *testing.T) {
+	for lines, want := range map[string]string{
+		"aof-slack-percent 0\naof-timestamp-enabled no":    "",
+		"aof-slack-percent 0.1\naof-timestamp-enabled yes": "2 directives are not implemented and have no effect: aof-slack-percent, aof-timestamp-enabled",
+		"aof-slack-percent .50\nappendfsync always":        "1 directive is not implemented and has no effect: aof-slack-percent",
+	} {
+		c, err := load(t, lines)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(c.Notes, "; "); got != want || len(c.Warnings) > 0 {
+			t.Errorf("%q: notes %q and warnings %q, want only %q", lines, got, c.Warnings, want)
+		}
+	}
+}
+
 // TestGet: CONFIG GET lists what Redis 7.0 lists, and returns everything else only by its name.
 func TestGet(t *testing.T) {
 	rows := []struct{ pattern, want string }{

@@ -103,7 +103,7 @@ func (percentage) parse(_ string, words []string) (string, error) {
 	if err != nil || !(0 <= n && n <= 100) {
 		return "", errors.New("argument must be a number between 0 and 100 inclusive, such as 0.1")
 	}
-	return textOf(new(math.Abs(n))), nil // -0 is 0
+	return strconv.FormatFloat(math.Abs(n), 'f', -1, 64), nil // -0 is 0
 }
 
 func (percentage) lines(text string) []string { return []string{text} }

@@ -85,9 +85,6 @@ func (r *reader) summarize() {
 			if r.config.AOFMinTTLSeconds > 0 {
 				r.note("aof-min-ttl has no effect while " + condition + ": the AOF gets every change")
 			}
-			if r.config.AOFSlackPercent > 0 {
-				r.note("aof-slack-percent has no effect while " + condition + ": the AOF gets every change")
-			}
 		case d.broken != nil:
 			r.config.Warnings = append(r.config.Warnings, d.warning())
 		case d.note != nil:

@@ -8,6 +8,8 @@ var missing = areMissing([]directive{
 	{name: "active-expire-effort", kind: integer{1, 10}, value: "1"},
 	{name: "aof-disable-auto-gc", kind: boolean{}, value: "no"},
 	{name: "aof-rewrite-incremental-fsync", kind: boolean{}, value: "yes"},
+	{name: "aof-slack-percent", kind: percentage{}, value: "0"}, // not of Redis: files from cellserver 1.1.0 and before have it
+	{name: "aof-timestamp-enabled", kind: boolean{}, value: "no"},
 	{name: "aof-use-rdb-preamble", kind: boolean{}, value: "yes"},
 	{name: "aof_rewrite_cpulist", later: "aof-rewrite-cpulist", kind: anyText, when: atStart},
 	{name: "bgsave_cpulist", later: "bgsave-cpulist", kind: anyText, when: atStart},

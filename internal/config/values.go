@@ -16,8 +16,6 @@ func assign(field any, text string) {
 		*f = int(integerOf(text))
 	case *int64:
 		*f = integerOf(text)
-	case *float64:
-		*f = floatOf(text)
 	case *string:
 		*f = text
 	case *[]string:
@@ -65,8 +63,6 @@ func textOf(field any) string {
 		return strconv.Itoa(*f)
 	case *int64:
 		return strconv.FormatInt(*f, 10)
-	case *float64:
-		return strconv.FormatFloat(*f, 'f', -1, 64)
 	case *string:
 		return *f
 	case *[]string:

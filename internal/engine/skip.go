@@ -9,8 +9,7 @@ import (
 	"github.com/cellserver/cellserver/keyspace"
 )
 
-// This file keeps short-lived state from one sink, the AOF, for aof-min-ttl. It also carries
-// out what slack.go allows.
+// This file keeps short-lived state from one sink, the AOF, for aof-min-ttl.
 //
 // A change is skipped only if it adds tokens to what the key had, or the key had nothing. So whatever
 // the sink has of the key is never stricter than the key is, and does not outlive it. All effects are
@@ -23,7 +22,6 @@ type skipping struct {
 	others      fanOut       // the sinks that are told of everything
 	untilNanos  int64        // no skipped state counts beyond this
 	recent      *recentSkips // nil until something is skipped
-	slack       slack
 }
 
 // SkipShortLived stops telling an attached sink of calls that only take tokens, if their limit will be
@@ -41,7 +39,7 @@ func (e *Engine) SkipShortLived(sink Effects, minTTLNanos int64) {
 // chooseOthers must be called whenever the sinks change.
 func (s *skipping) chooseOthers(sinks fanOut) {
 	s.others = nil
-	if s.minTTLNanos > 0 || s.slack.share > 0 {
+	if s.minTTLNanos > 0 {
 		s.others = slices.DeleteFunc(slices.Clone(sinks), func(sink Effects) bool { return sink == s.sink })
 	}
 }
@@ -56,15 +54,12 @@ func (e *Engine) decided(key *Key, limit *gcra.Limit, quantity, before int64, de
 	tatNanos := decision.TAT
 	// A window counts a nanosecond for each token. A longer step has replaced another period's state.
 	onlyAdds := quantity > 0 && tatNanos > before && (!limit.Window || before <= e.now || tatNanos-before <= quantity)
-	switch {
-	case onlyAdds && tatNanos-e.now <= e.skip.minTTLNanos && (!limit.Window || e.isShortWindow(limit)):
-		e.noteSkipped(key, tatNanos, tatNanos)
-	case onlyAdds && limit.Window && e.isSlackInWindow(limit, quantity, decision):
-		e.noteSlack(tatNanos)
-	default:
+	isSkipped := onlyAdds && tatNanos-e.now <= e.skip.minTTLNanos && (!limit.Window || e.isShortWindow(limit))
+	if !isSkipped {
 		e.effects.Set(key.DB, key.Hash, key.Bytes, tatNanos)
 		return
 	}
+	e.noteSkipped(key, tatNanos, tatNanos)
 	for _, sink := range e.skip.others {
 		sink.Set(key.DB, key.Hash, key.Bytes, tatNanos)
 	}
@@ -81,16 +76,13 @@ func (e *Engine) isShortWindow(limit *gcra.Limit) bool {
 // writeCounter is writeState for a call on a sliding counter or a log.
 func (e *Engine) writeCounter(key *Key, entry keyspace.StringEntry, limit *gcra.Limit, quantity int64, decision *gcra.Decision) {
 	end, onlyAdds := e.change.EndNanos, e.change.Write == gcra.Store && quantity > 0
-	expiryMillis := TATValue(end).ExpiryMillis
-	switch {
-	case onlyAdds && end-e.now <= e.skip.minTTLNanos && e.isShortWindow(limit) && e.continues(key, entry, limit):
-		e.noteSkipped(key, expiryMillis, end)
-	case onlyAdds && decision.Remaining > 0 && e.isSlackInCounter(key, entry, limit):
-		e.noteSlack(end)
-	default:
+	isSkipped := onlyAdds && end-e.now <= e.skip.minTTLNanos && e.isShortWindow(limit) && e.continues(key, entry, limit)
+	if !isSkipped {
 		e.writeState(key, entry, levelAfter(limit, decision))
 		return
 	}
+	expiryMillis := TATValue(end).ExpiryMillis
+	e.noteSkipped(key, expiryMillis, end)
 	e.storeString(key, entry, e.change.Value, expiryMillis, levelAfter(limit, decision), e.skip.others)
 }
 
@@ -142,9 +134,9 @@ func (e *Engine) WasSkipped(db int, key []byte, v Value) bool {
 // TellSkipped tells the sink of SkipShortLived of every live key that it may have missed. Unless there
 // is none, it walks over all keys, and calls afterPiece after each 2,016 at most.
 func (e *Engine) TellSkipped(afterPiece func()) {
-	for db := 0; db < Databases && (e.skip.untilNanos > e.now || e.HasSlack()); db++ {
+	for db := 0; db < Databases && e.skip.untilNanos > e.now; db++ {
 		tell := func(key []byte, v Value) {
-			if e.maybeSkipped(v) || e.maybeHasSlack(v) {
+			if e.maybeSkipped(v) {
 				e.tellSink(Key{DB: db, Hash: e.hasher.Sum(key), Bytes: key}, v, e.VisitedLevel(db, v))
 			}
 		}
@@ -154,7 +146,6 @@ func (e *Engine) TellSkipped(afterPiece func()) {
 		}
 	}
 	e.skip.untilNanos, e.skip.recent = 0, nil
-	e.ForgetSlack()
 }
 
 // tellSink tells the sink of SkipShortLived of a key's value.

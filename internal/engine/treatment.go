@@ -27,9 +27,9 @@ const (
 // Treat runs writes under a treatment, in addition to those of any outer call. It returns false if one has found no room.
 func (e *Engine) Treat(how Treatment, writes func()) (isWritten bool) {
 	if how&Durable != 0 {
-		minTTLNanos, share := e.skip.minTTLNanos, e.skip.slack.share
-		e.skip.minTTLNanos, e.skip.slack.share = 0, 0
-		defer func() { e.skip.minTTLNanos, e.skip.slack.share = minTTLNanos, share }()
+		minTTLNanos := e.skip.minTTLNanos
+		e.skip.minTTLNanos = 0
+		defer func() { e.skip.minTTLNanos = minTTLNanos }()
 	}
 	if how&Uncounted != 0 {
 		allowed, left := e.stats.Allowed, e.sampler.left

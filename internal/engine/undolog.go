@@ -63,7 +63,7 @@ func (u *UndoLog) Begin(shortage Shortage) { u.shortage = shortage }
 // Join adds an engine to an open undo log.
 func (u *UndoLog) Join(e *Engine) {
 	u.engines = append(u.engines, joined{e, e.stats, e.effects, e.skip})
-	e.undo, e.effects, e.skip = u, nil, skipping{slack: slack{untilNanos: e.skip.slack.untilNanos}}
+	e.undo, e.effects, e.skip = u, nil, skipping{}
 }
 
 // IsOpen reports whether the undo log has begun, and not ended.
@@ -171,13 +171,6 @@ func (u *UndoLog) admits(e *Engine, key *Key, next Value, use keyspace.Use) bool
 	u.writes = append(u.writes, w)
 	u.hasFailed = u.isTooLarge()
 	return true
-}
-
-// retell has the sinks told of a live key, ahead of the later writes, as if it had been written.
-func (u *UndoLog) retell(e *Engine, key *Key) {
-	if entry, v, live := e.findStored(key); live {
-		u.admits(e, key, v, entry.Use())
-	}
 }
 
 func (u *UndoLog) keep(text []byte) []byte {

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -234,7 +233,6 @@ func (f *file) complete(p *Policy) error {
 			p.BanSuffix = ":" + p.Name + ":ban"
 		}
 		f.warn(f.numbers[l], l.doubt(replaced), l.shadowWarning(replaced))
-		l.LowestCount = p.lowestCount(l)
 		l.complete()
 		f.set.Lines = append(f.set.Lines, l.String())
 		f.set.HasCalendar = f.set.HasCalendar || l.Rule.Calendar != nil
@@ -248,21 +246,6 @@ func (f *file) complete(p *Policy) error {
 	}
 	p.findMemory()
 	return nil
-}
-
-// lowestCount returns the lowest count among the lines with a limit's name, or 1 if none has a count.
-// A count of 0 is left out, since forgotten usage gives no tokens under it without a top-up.
-func (p *Policy) lowestCount(l *Limit) uint32 {
-	lowest := int64(math.MaxInt64)
-	for _, other := range p.lines {
-		if other.Index == l.Index && other.Rule.Count > 0 && !other.Rule.Unlimited {
-			lowest = min(lowest, other.Rule.Count, math.MaxUint32)
-		}
-	}
-	if lowest == math.MaxInt64 {
-		return 1
-	}
-	return uint32(lowest)
 }
 
 // replace puts a limit in the place of its namesake, or else at the end.

@@ -17,7 +17,6 @@ type Limit struct {
 	IsOverride   bool
 	Concurrent   bool       // as in Rule
 	StemBytes    uint8      // the length of Stem
-	LowestCount  uint32     // above 0 that its counter has in any plan, as gcra.Limit takes it
 	Index        int        // in Set.Names; NoIndex for a rule that a call has given
 	Arguments    gcra.Limit // Rule and Extra, as the engine takes them
 	KeySuffix    string     // follows an identity's prefix in the key of its counter

@@ -152,7 +152,7 @@ func (r *Resolver) remember(d derivation, l *Limit) *Limit {
 
 func (l *Limit) setRule(text string) bool {
 	rule, err := notation.ParseInPolicy(text)
-	l.Rule, l.IsOverride, l.LowestCount = rule, true, 1 // any other override may lie under it
+	l.Rule, l.IsOverride = rule, true
 	l.Since, l.Cut = 0, Cut{}
 	return err == nil && rule.Concurrent == l.Concurrent
 }

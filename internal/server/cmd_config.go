@@ -55,7 +55,7 @@ var appliers = []applier{
 		s.store.Snapshots.TryOut(next)
 		return nil
 	}},
-	{[]string{"appendfsync", "aof-timestamp-enabled", "auto-aof-rewrite-percentage", "auto-aof-rewrite-min-size"}, func(s *Server, next *Config) error {
+	{[]string{"appendfsync", "auto-aof-rewrite-percentage", "auto-aof-rewrite-min-size"}, func(s *Server, next *Config) error {
 		if aof := s.store.AOF(); aof != nil {
 			aof.Configure(storage.LogSettings(next))
 		}

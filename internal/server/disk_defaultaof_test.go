@@ -25,8 +25,7 @@ func TestWhichCallsAreSkipped(t *testing.T) {
 		{"--appendfsync always", "timeout 0", "0"},
 		{"", "appendfsync always", "0"},
 		{"--appendfsync always", "appendfsync everysec", "1"},
-		{"--aof-slack-percent 0.1", "timeout 0", "2"},
-		{"../../deploy/durable.conf --aof-slack-percent 0.1 --appendfsync always", "timeout 0", "0"},
+		{"--aof-slack-percent 0.1", "timeout 0", "1"},
 	} {
 		t.Run(row.args+", then "+row.change, func(t *testing.T) {
 			runIn(t, t.TempDir(), row.args, "CONFIG SET "+row.change, "OK", "CL.THROTTLE short 15 30 60", "*",

@@ -16,12 +16,8 @@ import (
 // This file keeps the books of TestOverlappingFaults. faults_safety_test.go checks that no answer is wrong,
 // and faults_liveness_test.go that answers come soon enough. A slow recovery never excuses a wrong count.
 
-const (
-	// budget is the count of the limit that the ledger's clients use, and budgetSlack how much of its
-	// usage aof-slack-percent lets a killed master forget.
-	budget      = 20_000
-	budgetSlack = budget / 1000
-)
+// budget is the count of the limit that the ledger's clients use.
+const budget = 20_000
 
 var budgetCall = []string{"CL.THROTTLE", "budget", "WINDOW", fmt.Sprint(budget), "MONTH"}
 
@@ -188,7 +184,7 @@ func (l *faultLedger) record(a ledgerAnswer) {
 	own := l.copies[a.node]
 	own.server, own.usage, own.isSpoiled, own.lostReplies = a.by, a.usage, false, 0
 	if a.by.store.AOF().Trouble() == nil {
-		own.saved = a.usage - slackOf(a.by)
+		own.saved = a.usage
 	}
 	for _, c := range l.copies {
 		if c != own && (!c.isFollowing || c.faults > 0 || c.cutUntil.After(a.at)) {
@@ -236,16 +232,8 @@ func (l *faultLedger) observeReplica(n *testNode) {
 			c.lostReplies = 0 // this master's answers have shown whether they count
 		}
 		if aof := s.store.AOF(); aof.Trouble() == nil && aof.Stats().QueuedBytes == 0 && n.trouble.Load() == diskWorks {
-			c.saved = max(c.saved, c.usage-slackOf(s)) // it may have skipped calls as a master
+			c.saved = max(c.saved, c.usage)
 		}
 		return
 	}
-}
-
-// slackOf returns how much of the budget's usage a server's AOF may lack.
-func slackOf(s *Server) int {
-	if s.config().AOFSlackPercent > 0 {
-		return budgetSlack
-	}
-	return 0
 }

@@ -67,7 +67,7 @@ func runFaults(t *testing.T, seed uint64, extras ...func(context.Context, *fault
 		case 0:
 			c.AppendFsync = "always"
 		case 1:
-			c.HasDefaultAOF, c.Save, c.AOFSlackPercent = false, nil, 0.1
+			c.HasDefaultAOF, c.Save = false, nil
 		case 2:
 			c.SyncReplicas = 1
 		case 3:

@@ -49,7 +49,6 @@ func (s *Server) connectStream(streamIsOn bool) {
 func (s *Server) becomeReplica() {
 	k := s.status().link
 	s.connectStream(s.replicas.isOn.Load())
-	s.store.CountsChanged()
 	s.replicas.holdouts.clear() // the keys that they hold out against are about to go
 	s.rememberMaster(fmt.Sprintf("%s %d", k.Host, k.Port))
 	s.keepers.Go(func() { s.follower.Follow(k) })

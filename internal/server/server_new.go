@@ -93,7 +93,7 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 	if err != nil {
 		return nil, err
 	}
-	s.policies, policies.Changed = policies, s.store.CountsChanged
+	s.policies = policies
 	policies.Drift.Options = drift.Options{Log: log, Now: s.clock.Now, Digest: policies.Digest}
 	s.follower = s.makeFollower()
 	if err := peer.CheckOutgoing(&config, s.log); err != nil {

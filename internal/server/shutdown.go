@@ -127,9 +127,6 @@ func (s *Server) saveAll(options lifecycle.Options) error {
 			err = failed
 		}
 	}
-	if err != nil {
-		s.store.ApplySkipping() // the server may keep running
-	}
 	return err
 }
 

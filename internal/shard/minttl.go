@@ -16,7 +16,7 @@ func (s *Set) SetMinTTL(minTTL time.Duration) {
 	}
 }
 
-// WriteSkipped gives the log what SetMinTTL and SetSlack have kept from it. It may wait for the
+// WriteSkipped gives the log what SetMinTTL has kept from it. It may wait for the
 // disk, and the caller must still hand the rest over. The caller must have all shards.
 func (s *Set) WriteSkipped() {
 	for _, shard := range s.shards {

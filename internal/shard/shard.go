@@ -19,7 +19,6 @@ type Shard struct {
 	set            *Set
 	journal        *persistence.ShardLog    // takes the changes to the log; nil: there is none
 	minTTL         time.Duration            // see Set.SetMinTTL
-	slackPercent   float64                  // see Set.SetSlack
 	feed           *replication.Feed        // takes them to the replicas; nil: there are none
 	expired        func(db int, key []byte) // is told of reclaimed keys; nil: nobody is
 	feedsReclaimed bool                     // the replicas are told of them too
@@ -46,7 +45,6 @@ func (s *Shard) KeepIn(log *persistence.Log) {
 		s.journal = log.Shard(s.index == 0)
 		s.Engine().Attach(s.journal)
 		s.Engine().SkipShortLived(s.journal, int64(s.minTTL))
-		s.Engine().SetSlack(s.slackPercent)
 	}
 }
 

@@ -65,7 +65,7 @@ type totals struct {
 // A source makes the calls of a workload, and works out their totals.
 type source struct {
 	usual, excessive template
-	fills            []template // for Fill, by the key's number
+	fill             template // for Fill
 	namespace        int
 	distribution     Distribution
 	keys             uint32 // key numbers
@@ -90,13 +90,7 @@ func newSource(w Workload) *source {
 		distribution: w.Distribution, keys: uint32(w.Keys / max(1, w.Form.Limits)), refused: w.Refused,
 		namespace: w.Namespace, random: rand.New(rand.NewPCG(1, 2)),
 	}
-	if s.fills = []template{s.usual}; w.Form.Policy != "" {
-		// Callers begin with 1 to 10 tokens. If all had the same usage, aof-slack-percent 0.1 would write
-		// none of them for many rounds, and not a tenth of the calls as it does in the long run.
-		for quantity := int64(2); quantity <= MonthLimit/1000; quantity++ {
-			s.fills = append(s.fills, withQuantity(quantity))
-		}
-	}
+	s.fill = s.usual
 	if w.Form.LongLived {
 		s.left = slices.Repeat([]int32{int32(w.Form.Limit / w.Form.Quantity)}, int(s.keys))
 	}
@@ -113,7 +107,7 @@ func (s *source) append(dst []byte, n int) []byte {
 		}
 		call := &s.usual
 		if s.unfilled > 0 {
-			call = &s.fills[int(s.unfilled)%len(s.fills)]
+			call = &s.fill
 		}
 		key := s.choose()
 		dst = call.append(dst, key)

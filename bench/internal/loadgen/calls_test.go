@@ -1,7 +1,6 @@
 package loadgen
 
 import (
-	"bytes"
 	"math"
 	"slices"
 	"strings"
@@ -26,21 +25,6 @@ func TestZipf(t *testing.T) {
 		want := calls * math.Log1p(1/float64(rank)) / math.Log(keys+1)
 		if got := counts[rank-1]; math.Abs(got/want-1) > 0.1 {
 			t.Errorf("key number %d has %.0f calls, want %.0f", rank, got, want)
-		}
-	}
-}
-
-func TestFillSpreadsTheUsageOfCallers(t *testing.T) {
-	check, err := FormNamed("check")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := newSource(Workload{Form: check, Keys: 1000, Distribution: Uniform})
-	s.unfilled = s.keys
-	calls := s.append(nil, 1500)
-	for quantity, want := range map[string]int{"1": 600, "2": 100, "10": 100, "11": 0} {
-		if got := bytes.Count(calls, []byte("\r\n"+quantity+"\r\n")); got != want {
-			t.Errorf("%d calls take %s tokens, want %d", got, quantity, want)
 		}
 	}
 }

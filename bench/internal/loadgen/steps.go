@@ -22,7 +22,7 @@ func Take(ctx context.Context, address string, connections, depth int, connected
 	g.Connected = connected
 	_, err := g.run(ctx, connections, false, func(c *conn, now time.Duration) (more bool) {
 		if len(steps) > 0 && g.calls.unfilled == 0 && g.replies.seen == g.calls.expected {
-			g.calls.fills, g.calls.order = []template{newTemplate(steps[0].Words, 0)}, steps[0].Keys
+			g.calls.fill, g.calls.order = newTemplate(steps[0].Words, 0), steps[0].Keys
 			g.calls.unfilled = uint32(len(steps[0].Keys))
 			g.replies.form.Words, g.replies.beginning = steps[0].Words, steps[0].Reply
 			steps = steps[1:]

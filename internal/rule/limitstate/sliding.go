@@ -93,15 +93,3 @@ func scale(n, numerator, denominator int64) (quotient, rest int64) {
 	q, r := bits.Div64(hi, lo, uint64(denominator))
 	return int64(q), int64(r)
 }
-
-// SlidingGrowth returns the tokens in the current window of a sliding counter before and after a change.
-// It fails unless that window has gained tokens and nothing else has changed. old is nil for a new key.
-func SlidingGrowth(old, changed []byte) (before, after int64, ok bool) {
-	is, err := decodeSliding(changed)
-	was := sliding{period: is.period, end: is.end}
-	if err == nil && old != nil {
-		was, err = decodeSliding(old)
-	}
-	before, was.current = was.current, is.current
-	return before, is.current, err == nil && was == is && before < is.current
-}

@@ -30,7 +30,6 @@ var settings = []struct {
 	{"timeout", nil},
 	{"appendfsync", nil},
 	{"aof-min-ttl", nil},
-	{"aof-slack-percent", nil},
 	{"min-replicas-to-write", nil},
 	{"sync-replicas", nil},
 	{"cluster-node-timeout", nil},

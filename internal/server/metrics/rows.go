@@ -229,7 +229,7 @@ var storageMetrics = []metricRow{
 	one(gauge, "cellserver_log_size_bytes", "Size of the AOF.", func(s *scrape, _ *stats.Totals) float64 {
 		return float64(s.persistence.AOF.Stats.CurrentBytes)
 	}),
-	one(counter, "cellserver_log_skipped_changes_total", "Changes that aof-min-ttl or aof-slack-percent kept out of the AOF.", func(_ *scrape, t *stats.Totals) float64 {
+	one(counter, "cellserver_log_skipped_changes_total", "Changes that aof-min-ttl kept out of the AOF.", func(_ *scrape, t *stats.Totals) float64 {
 		return float64(t.Engine.Skipped)
 	}),
 	one(gauge, "cellserver_budgets_at_risk", "1 at a master that has assignments or calendar limits, and no AOF.",

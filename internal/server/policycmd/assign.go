@@ -140,7 +140,6 @@ func (ed *edit) commit(command string) (changed bool, err error) {
 	if _, fits := ed.after.Fit(); !fits {
 		return false, errTooMany
 	}
-	ed.writeSlack()
 	ed.after, _ = ed.moveUsage().Fit() // only notes were added
 	storeAssignments(ed.engine, ed.key, ed.after)
 	changes := describeChanges(ed.before.WithoutNotes(), ed.after.WithoutNotes())

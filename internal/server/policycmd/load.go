@@ -58,9 +58,6 @@ func (s *Service) load(cause trigger) error {
 		return err
 	}
 	s.replace(set)
-	if s.Changed != nil && set.Digest != old.Digest {
-		s.Changed()
-	}
 	s.warn("", set.Warnings)
 	s.warn(s.path+": ", policy.Costs(old, set))
 	s.log.Notice("Loaded %d policies from %s, digest %s", len(set.Policies), s.path, set.Digest)

@@ -190,8 +190,8 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 	c.hasStrayTopUp, c.hasCut = false, false
 	for i := range c.parts {
 		p := &c.parts[i]
-		limits, planAssigned, mayVary := p.policy.Limits, false, len(as) > 0 || len(p.plan) > 0
-		if mayVary {
+		limits, planAssigned := p.policy.Limits, false
+		if len(as) > 0 || len(p.plan) > 0 {
 			choice := resolver.Choose(c.file.Set, p.policy, p.plan, as, c.engine.Now())
 			limits, planAssigned, c.hasUnknown = choice.Limits, choice.PlanAssigned, c.hasUnknown || choice.Unknown
 			c.hasStrayTopUp, c.hasCut = c.hasStrayTopUp || choice.HasStrayTopUp, c.hasCut || choice.HasDueCut
@@ -206,9 +206,7 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 			added, r := &c.limits[first+j], &c.requests[first+j]
 			added.Limit, added.part, added.assigned, added.newBanMillis = l, i, planAssigned || l.IsAssigned, 0
 			s.setKey(&r.Key, c, l.KeySuffix, len(l.KeySuffix)-int(l.StemBytes))
-			if r.Limit, r.Quantity = l.Arguments, p.quantity; mayVary {
-				r.Limit.LowestCount = lowestCount(l, as, len(p.plan) > 0 && !planAssigned)
-			}
+			r.Limit, r.Quantity = l.Arguments, p.quantity
 			c.isUsual = c.isUsual && !l.NeverRefuses && !l.Concurrent && p.quantity > 0
 			c.hasAssigned = c.hasAssigned || l.IsAssigned
 		}

@@ -24,8 +24,6 @@ type Service struct {
 	CalendarInCall atomic.Bool
 	// PlanInCall is set for good when a call has named a plan, which cellserver usage has to allow for.
 	PlanInCall atomic.Bool
-	// Changed, unless nil, is called when a reload has brought other policies.
-	Changed func()
 	// Now returns the time of the shards' next calls, in Unix ns.
 	Now func() int64
 

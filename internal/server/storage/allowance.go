@@ -36,7 +36,7 @@ func choosesRewrites(c *config.Config) bool {
 // allowance returns the size of the AOF up to which a rewrite need not hurry.
 func (s *Store) allowance(aof *persistence.Log) int64 {
 	c, stats := s.Config(), aof.Stats()
-	isNeeded := stats.WaitingForBase || aof.Err() != nil || s.countChanges.Load() > s.rewrittenChanges.Load()
+	isNeeded := stats.WaitingForBase || aof.Err() != nil
 	if isNeeded || !choosesRewrites(c) && c.AutoAOFRewritePercentage > 0 {
 		return 0
 	}

@@ -59,8 +59,6 @@ func TestAllowance(t *testing.T) {
 			check("with room", want)
 			disk.room.Store(4000)
 			check("on a tight disk", min(want, 1000))
-			f.CountsChanged()
-			check("after a limit was lowered", 0)
 		})
 	}
 }

@@ -114,7 +114,7 @@ func (s *Store) KeepLog() {
 		now := s.Clock.Now()
 		aof.Tick(now)
 		trouble = s.tellOfTrouble(trouble, aof.Err())
-		if s.isSlackRewriteDue(aof, now) || aof.RewriteDue(now) && postponed.isOver(aof.Stats(), s.allowance(aof)) {
+		if aof.RewriteDue(now) && postponed.isOver(aof.Stats(), s.allowance(aof)) {
 			if err := s.RewriteLog(aof); err != nil {
 				s.Log.Warning("Background append only file rewriting failed: %v", err)
 			}
@@ -135,7 +135,6 @@ func (s *Store) tellOfTrouble(before, now error) error {
 
 // RewriteLog makes a new base for the log while the loops keep working. It returns at once.
 func (s *Store) RewriteLog(aof *persistence.Log) error {
-	countChanges := s.countChanges.Load()
 	rewrite, err := aof.Rewrite(s.logHeader())
 	if err != nil {
 		return err
@@ -148,7 +147,6 @@ func (s *Store) RewriteLog(aof *persistence.Log) error {
 			s.Log.Warning("Background AOF rewrite terminated with error: %v", err)
 			return
 		}
-		s.rewrittenChanges.Store(countChanges)
 		s.Log.Notice("Background AOF rewrite finished successfully")
 	})
 	return nil
@@ -245,7 +243,6 @@ func (s *Store) CloseLog() error {
 	if aof == nil {
 		return nil
 	}
-	_ = s.rewriteSlack(aof) // after a failure, WriteSkipped has the counters to write too
 	s.Shards.WriteSkipped() // only a crash may lose them
 	s.Shards.HandOverRest()
 	s.shortenLog(aof)

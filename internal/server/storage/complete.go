@@ -7,20 +7,15 @@ import (
 )
 
 // CompleteLog returns nil if there is no AOF, or if a start would find all changes so far in it. The
-// disk may work again, so it first repeats what has failed. It also suspends aof-slack-percent until the
-// next ApplySkipping, so that CloseLog need not copy all counters again. The caller has all shards.
+// disk may work again, so it first repeats what has failed. The caller has all shards.
 func (s *Store) CompleteLog() error {
 	aof := s.aof.Load()
 	if aof == nil {
 		return nil
 	}
 	aof.Retry()
-	if err := s.rewriteSlack(aof); err != nil { // records would only fill a disk that has no room for it
-		return fmt.Errorf("the AOF, which the next start loads, lacks changes: %w", err)
-	}
 	s.Shards.WriteSkipped()
 	s.Shards.HandOverRest()
-	s.Shards.SetSlack(0)
 	s.writeMissingBase(aof)
 	// A first rewrite that is under way needs the shards. Nothing rests on it yet, and CloseLog repeats it.
 	if err := aof.Persist(); err != nil && err != persistence.ErrNoBase {

@@ -76,7 +76,6 @@ type modelKey struct {
 // A crashModel makes random calls, and compares what a crash leaves with what was in memory.
 type crashModel struct {
 	*fixture
-	slackModel
 	random *rand.Rand
 	limits map[string][]gcra.Limit
 	keys   []*modelKey
@@ -85,20 +84,18 @@ type crashModel struct {
 }
 
 // TestMinTTLCrashes: no restored limit is stricter than it was, or whole more than aof-min-ttl early.
-// None has forgotten more than aof-slack-percent of its count. Everything else is restored exactly, and
-// after a shutdown all is.
+// Everything else is restored exactly, and after a shutdown all is.
 func TestMinTTLCrashes(t *testing.T) {
-	losses, forgotten := 0, int64(0)
+	losses := 0
 	for seed := range uint64(testenv.Sizes(3, 12, 300)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				m := runCrashModel(t, seed)
-				losses, forgotten = losses+m.losses, forgotten+m.forgotten
+				losses += runCrashModel(t, seed).losses
 			})
 		})
 	}
-	if losses == 0 || forgotten == 0 {
-		t.Errorf("crashes have cost %d short-lived limits and %d tokens of callers, so a setting has skipped nothing", losses, forgotten)
+	if losses == 0 {
+		t.Error("no crash has cost a short-lived limit, so aof-min-ttl has skipped nothing")
 	}
 }
 
@@ -111,7 +108,6 @@ func runCrashModel(t *testing.T, seed uint64) *crashModel {
 		m.keys = append(m.keys, &modelKey{Key: m.Shards.Key(i%2, fmt.Append(nil, name, i)), name: name, limit: m.anyLimit(name)})
 	}
 	m.setMinTTL(5 * time.Second)
-	m.startSlack()
 	for i := 0; i < 1500 && !t.Failed(); i++ {
 		switch n := m.random.IntN(250); {
 		case n < 4:
@@ -123,12 +119,9 @@ func runCrashModel(t *testing.T, seed uint64) *crashModel {
 			}
 			m.must(m.CloseLog())
 			m.promiseAll()
-			m.promiseSlack()
 			m.crash()
 		case n < 7:
 			m.rewrite()
-		case n < 8:
-			m.editPolicies()
 		default:
 			m.step()
 		}
@@ -157,9 +150,7 @@ func (m *crashModel) setMinTTL(minTTL time.Duration) {
 // step lets time pass, changes the setting or runs a command, and does what precedes a reply.
 func (m *crashModel) step() {
 	k := m.keys[m.random.IntN(len(m.keys))]
-	switch n := m.random.IntN(250); {
-	case n >= 100:
-		m.stepSlack()
+	switch n := m.random.IntN(100); {
 	case n < 15:
 		time.Sleep(time.Duration(m.random.Int64N(int64(600 * time.Millisecond))))
 		m.Shards.Advance(m.Clock.Now())
@@ -284,9 +275,6 @@ func (m *crashModel) crash() {
 	m.Store = New(options)
 	m.load()
 	m.Shards.SetMinTTL(m.minTTL)
-	m.Shards.SetSlack(m.percent)
-	m.compareSlack(old)
-	m.promiseSlack()
 	for _, k := range m.keys {
 		oldKey := k.Key
 		k.Key = m.Shards.Key(k.DB, k.Bytes)

@@ -77,9 +77,6 @@ type Store struct {
 	followed followedFile
 
 	includedAOF atomic.Value // a folder, since CONFIG SET can change dir: see includesAOF
-
-	countChanges     atomic.Uint64 // calls of CountsChanged
-	rewrittenChanges atomic.Uint64 // those before the last rewrite that has succeeded
 }
 
 // New returns a store that has yet to load. It does not touch the disk.
