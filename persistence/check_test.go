@@ -33,7 +33,7 @@ func TestCheckTornTail(t *testing.T) {
 	if c := checked(t, s.disk, path, true); c.Err != nil || c.Copy != "" || !strings.HasSuffix(c.String(), "3 entries, 3 commands: sound") {
 		t.Error(c.String())
 	}
-	whole := int64(strings.LastIndex(content, blockPrefix))
+	whole := int64(len(content) - (len(content)-fileHeaderBytes)/3)
 	for i := 1; i <= 2; i++ {
 		torn := content[:len(content)-i]
 		putFile(t, s.disk, "appendonlydir", path, torn)

@@ -1,4 +1,4 @@
-// Package persistence keeps limits on disk, in Redis's own formats, and loads them again. It knows entries (database, key, TAT
+// Package persistence keeps limits on disk, and loads them again. It knows entries (database, key, TAT
 // or other string) and what changes them, but no engine; the time is an argument.
 //
 // # Snapshot
@@ -25,24 +25,38 @@
 //
 // # Log
 //
-// A [Log] is what Redis 7 calls a multi-part AOF. A manifest lists the files: a base, in the format above, and increments of
-// commands:
+// A [Log] is what Redis 7 calls a multi-part AOF. A manifest lists the files: a base, in the format above, and increments:
 //
 //	appendonlydir/appendonly.aof.manifest      file appendonly.aof.1.base.rdb seq 1 type b
-//	                                           file appendonly.aof.1.incr.aof seq 1 type i
+//	                                           file appendonly.aof.1.incr.aof seq 1 type c
 //
-// The commands are SET key value [PXAT milliseconds], DEL key, FLUSHDB and SELECT. They are absolute, so only the last one on a
-// key matters. That is why a [Batch] keeps no others, and why an increment that was begun before the base corrects a base whose
-// entries date from different moments. The commands are grouped in blocks, each after a line that Redis treats as an annotation
-// and ignores:
+// An increment of type i consists of commands. Redis and releases up to 1.1.0 write those: see textblock.go. We write type c,
+// the compact format, which they refuse. [Rewrite.FinishLast] ends a log without one.
 //
-//	#cellserver bytes=117 records=1 clock=1900000000000000000 synced=4096 crc=0123abcd
+// Records are absolute, so only the last one on a key matters. That is why a [Batch] keeps no others, and why an increment that
+// was begun before the base corrects a base whose entries date from different moments.
 //
-// The case of the first three letters of PXAT has the key's eviction.Level.
+// # Compact increment
 //
-// The checksum covers that line and the commands, the clock is the store's, and synced is how much of the file was already safe
-// on disk. That distinguishes a torn tail, which was never promised to any client, from damage: what a later block calls safe
-// must be sound.
+// A file is a header and blocks. The widths are in bytes, integers are little endian, and a number is an unsigned varint:
+//
+//	header   "CELLAOF" version "1", clock (8), CRC-32C of those bytes (4)
+//	block    0xce, checksum (4), length of the records (3), clock (8), synced (8), records of up to 1 MiB
+//
+// A block's checksum is the CRC-32C of all that follows it, continued from the header's. The clock is the store's, and synced is
+// how much of the file was already safe on disk. That distinguishes a torn tail, which was never promised to any client, from
+// damage: what a later block calls safe must be sound. A block is applied as a whole or not at all.
+//
+// A record begins with a byte that has its kind in the lower half, and the key's eviction.Level in the upper:
+//
+//	1 key, TAT (8)                          4 database of the next records    7 bytes: the last word of a script's record
+//	2 key, expiry in ms (8), bytes: value   5 database that is emptied        8 replication offset
+//	3 key that is deleted                   6 two databases that are swapped  9 revision: lineage, term, offset, alone
+//
+// Bytes are a number and that many bytes. A key is one byte each for how much of its beginning and of its end are those of the
+// key before it, and then the bytes between. Each block begins in database 0 and without such a key, so it can be read on its own.
+//
+// # Redis's logs
 //
 // In a log written by Redis, a string may get its expiry from a later command, and calls of redis-cell are recorded as they
 // were made, to be applied as of the time in Redis's annotations. Both carry over from one file of the log to the next: see

@@ -149,7 +149,7 @@ func TestFullDisk(t *testing.T) {
 		s.set(0, "before", later)
 		must(t, s.pass())
 		s.wait(2 * second)
-		s.disk.SetCapacity(400)
+		s.disk.SetCapacity(s.log.Stats().CurrentBytes + 100) // with the manifest, a part of the next block fits
 		for i := range 100 {
 			s.set(0, fmt.Sprint("k", i%10), later+int64(i))
 			if i == 50 {
@@ -333,7 +333,7 @@ func TestRewriteFailures(t *testing.T) {
 func TestRewriteDue(t *testing.T) {
 	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always, RewritePercentage: 100, RewriteMinBytes: 2000})
 	rewrites := 0
-	for i := range 100 {
+	for i := range 500 {
 		s.set(0, "k", later+int64(i))
 		must(t, s.pass())
 		before := s.log.Stats().CurrentBytes
@@ -347,7 +347,7 @@ func TestRewriteDue(t *testing.T) {
 			t.Errorf("not due at %d bytes", before)
 		}
 	}
-	if want := 100 * 185 / 2000; rewrites < want-3 || rewrites > want+3 {
+	if want := 500 * 37 / 2000; rewrites < want-3 || rewrites > want+3 {
 		t.Errorf("%d rewrites", rewrites)
 	}
 	s.log.Configure(Settings{Policy: Always})

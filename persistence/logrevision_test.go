@@ -47,7 +47,7 @@ func TestRevisionWithoutChange(t *testing.T) {
 		s.wait(2 * second)
 		name := s.log.disk.current.name
 		must(t, s.log.Close())
-		isWritten := strings.HasSuffix(s.file(name), "*3\r\n$3\r\nDEL\r\n$14\r\ncellserver:rev\r\n$22\r\ncellserver:rev:abc:7:9\r\n")
+		isWritten := strings.HasSuffix(s.file(name), "\x09\xbc\x15\x07\x09\x00")
 		if _, loaded := s.reload(); isWritten == isFull || loaded.Revision != s.log.SavedRevision() {
 			t.Errorf("full %t: loads %v, saved %v, from %q", isFull, loaded.Revision, s.log.SavedRevision(), s.file(name))
 		}

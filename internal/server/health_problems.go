@@ -80,6 +80,7 @@ func (s *Server) problemFacts(t *stats.Totals) problem.Facts {
 		Disk: problem.Disk{
 			HasAOF: files.AOF.Enabled, AOFFails: files.AOF.Err != nil,
 			RewriteFails: files.AOF.Stats.LastRewriteFail != nil, SnapshotFails: files.Snapshots.Failed,
+			FreeBytes: files.Room.FreeBytes, NeededBytes: files.Room.NeededBytes,
 		},
 		IsLoading: files.Loading.Active, NotReady: s.obstacles(), Memory: s.memoryFacts(t),
 		Clients: int64(s.clients() - replicas), MaxClients: int64(s.config().MaxClients),

@@ -36,6 +36,7 @@ func (s *Server) makeStore() *storage.Store {
 
 		Scripts: &scriptstore.Store{Cache: s.scripts, Record: s.recordScript, Warn: s.log.Warning},
 
+		UsedBytes:     func() int64 { return s.maxmemory.UsedBytes() },
 		BetweenPasses: s.betweenPasses,
 		AttachAOF:     func(aof *persistence.Log) { s.tellOnShard(func(l *loop) { l.shard.KeepIn(aof) }) },
 		StandBy:       s.standBy,

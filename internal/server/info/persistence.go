@@ -19,6 +19,8 @@ func infoPersistence(s *Source, t *stats.Totals, b *strings.Builder) {
 	infoSnapshots(&status.Snapshots, b, t.Engine.Changes)
 	infoLog(&status.AOF, b)
 	line(b, "aof_skipped_changes", t.Engine.Skipped)
+	line(b, "dir_free_bytes", status.Room.FreeBytes)
+	line(b, "dir_needed_bytes", status.Room.NeededBytes)
 	never(b, "module_fork_in_progress", "module_fork_last_cow_size")
 	infoProgress(&status.Loading, b, time.Now())
 }

@@ -29,11 +29,12 @@ type Facts struct {
 // Counts are the counters whose growth shows that a problem goes on.
 type Counts struct{ OOMCalls, EvictedKeys, EvictedClients int64 }
 
-// Disk says how the last writes of a server's files ended.
+// Disk says how the last writes of a server's files ended, and whether there is room for the next.
 type Disk struct {
 	HasAOF                                bool
 	AOFFails, RewriteFails, SnapshotFails bool
 	AOFError                              string // "": unknown
+	FreeBytes, NeededBytes                int64
 }
 
 // A DownLink is that of a replica that does not follow its master.
@@ -53,6 +54,7 @@ var checks = []struct {
 	summary string
 }{
 	{find: (*Facts).checkDisk},
+	{find: (*Facts).checkRoom},
 	{find: (*Facts).checkLink, summary: "link_down"},
 	{find: (*Facts).checkReady, summary: "not_ready"},
 	{find: (*Facts).checkMemory},
@@ -101,6 +103,16 @@ func (f *Facts) checkDisk() *Problem {
 	}
 	return &Problem{Kind: "disk", Text: WithCause("cannot write its "+file, Quotable(f.Disk.AOFError)), Remedy: remedy,
 		Page: "docs/operate/persistence.md#recovering-from-a-full-disk"}
+}
+
+func (f *Facts) checkRoom() *Problem {
+	if f.Disk.FreeBytes >= f.Disk.NeededBytes || f.Disk.FailingFile() != "" {
+		return nil
+	}
+	const mb = 1 << 20
+	return &Problem{Kind: "disk_space", Page: "docs/operate/persistence.md#disk-size",
+		Text:   fmt.Sprintf("has %d MB of room in its dir, and may need %d MB to replace its files.", f.Disk.FreeBytes/mb, (f.Disk.NeededBytes+mb-1)/mb),
+		Remedy: "Enlarge its volume, or delete files that are not the server's."}
 }
 
 // CorrectLogin is the remedy for a node that other nodes do not let in.

@@ -18,6 +18,9 @@ func TestJudge(t *testing.T) {
 		{facts: Facts{Disk: Disk{HasAOF: true, RewriteFails: true}}, kinds: "disk", text: "within a minute.\n"},
 		{facts: Facts{Disk: Disk{SnapshotFails: true}}, kinds: "disk", text: "snapshot, and its log says why."},
 		{facts: Facts{Disk: Disk{SnapshotFails: true}}, kinds: "disk", text: "Do not kill"},
+		{facts: Facts{Disk: Disk{FreeBytes: 9 << 20, NeededBytes: 9 << 20}}},
+		{facts: Facts{Disk: Disk{FreeBytes: 9 << 20, NeededBytes: 9<<20 + 1}}, kinds: "disk_space", text: "has 9 MB of room in its dir, and may need 10 MB"},
+		{facts: Facts{Disk: Disk{RewriteFails: true, NeededBytes: 1}}, kinds: "disk"},
 
 		{facts: Facts{DownLink: &DownLink{Master: "m:1", Error: "EOF"}}, kinds: "link_down", text: "its master m:1: EOF. Check that"},
 		{facts: Facts{DownLink: &DownLink{IsOfRedis: true}}, kinds: "link_down", text: "masterauth too."},

@@ -46,6 +46,7 @@ var Summaries = map[string]string{
 	"clients":         "has hardly any connections left",
 	"clock":           "decides by another time than its machine's",
 	"disk":            "cannot write its files",
+	"disk_space":      "has little room left on its disk",
 	"errors":          "answers calls with errors",
 	"evicted_clients": "closes clients for lack of memory",
 	"eviction":        "evicts keys, so callers can get more than their limit",

@@ -8,150 +8,142 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cellserver/cellserver/gcra"
+	"github.com/cellserver/cellserver/internal/server/unittest"
 	"github.com/cellserver/cellserver/internal/shard"
 	"github.com/cellserver/cellserver/internal/sys/vfs"
 	"github.com/cellserver/cellserver/internal/sys/vfs/vfstest"
-	"github.com/cellserver/cellserver/internal/testutil/testenv"
-	"github.com/cellserver/cellserver/persistence"
 )
 
-type roomyDisk struct {
+const mb = 1 << 20
+
+// A smallDisk reports as its room what the AOF leaves of its size.
+type smallDisk struct {
 	vfs.FS
-	room atomic.Int64
+	f    *fixture
+	size atomic.Int64
 }
 
-func (d *roomyDisk) Room(string) int64 { return d.room.Load() }
+func (d *smallDisk) Room(string) int64 { return d.size.Load() - d.f.AOF().Stats().CurrentBytes }
 
-// startRoomy starts a store with the AOF, on a disk that reports a terabyte of room.
-func startRoomy(t *testing.T, lines ...string) (*fixture, *roomyDisk) {
+// startKeeping starts a store with the AOF and KeepLog.
+func startKeeping(t *testing.T, diskBytes, usedBytes int64, lines ...string) (*fixture, *smallDisk) {
 	f := newFixture(t, vfstest.NewDisk(1), append(lines, "appendonly yes", "appendfsync no")...)
-	disk := &roomyDisk{FS: f.disk}
-	disk.room.Store(1 << 40)
-	f.Disk = disk
+	disk := &smallDisk{FS: f.disk, f: f}
+	disk.size.Store(diskBytes)
+	f.Disk, f.usedBytes = disk, usedBytes
 	f.load()
+	go f.KeepLog()
+	synctest.Wait()
 	return f, disk
 }
 
-// growTo appends to the AOF until it has that size. It adds one key.
-func (f *fixture) growTo(bytes int64) {
-	for key := strings.Repeat("k", 60_000); f.AOF().Stats().CurrentBytes < bytes; f.AOF().Flush() {
+// growBy appends at least so many bytes to the AOF. It adds one key, or a few.
+func (f *fixture) growBy(bytes int64) {
+	key := strings.Repeat("k", int(min(bytes, 60_000)))
+	for until := f.AOF().Stats().CurrentBytes + bytes; f.AOF().Stats().CurrentBytes < until; f.AOF().Flush() {
 		f.set(0, key)
 	}
 }
 
-func TestAllowance(t *testing.T) {
-	for line, want := range map[string]int64{
-		"maxmemory 0":                     128 << 20,
-		"maxmemory 9000000000000000000":   128 << 20,
-		"maxmemory 10mb":                  40 << 20,
-		"auto-aof-rewrite-percentage 100": 0,
-		"auto-aof-rewrite-min-size 64mb":  0,
-		"auto-aof-rewrite-percentage 0":   128 << 20, // for BGREWRITEAOF
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			f, disk := startRoomy(t, line)
-			check := func(when string, want int64) {
-				if got := f.allowance(f.AOF()); got != want {
-					t.Errorf("%s, %s: %d bytes, want %d", line, when, got, want)
-				}
-			}
-			check("with room", want)
-			disk.room.Store(4000)
-			check("on a tight disk", min(want, 1000))
-		})
+// wantRewrites lets a second pass, in which so many rewrites must complete.
+func (f *fixture) wantRewrites(when string, want uint64) {
+	f.t.Helper()
+	before := f.AOF().Stats().Rewrites
+	time.Sleep(time.Second)
+	synctest.Wait()
+	if got := f.AOF().Stats().Rewrites - before; got != want {
+		f.t.Fatalf("%s: %d rewrites, want %d", when, got, want)
 	}
 }
 
-func TestRewriteIsPostponed(t *testing.T) {
+// The manual promises this bound.
+func TestFilesFitEightMemories(t *testing.T) {
+	c := unittest.Config(t)
+	for memory := int64(1); memory < 1<<40; memory += memory/7 + 1 {
+		u := diskUse{memory: memory}
+		stale := u.copyBytes()/4 + bytesAllowed/16 // the excess that a snapshot may keep
+		if most := 4*u.copyBytes() + u.allowance(c) + min(stale, 8*mb); most > 8*memory+64*mb {
+			t.Fatalf("with a used_memory of %d, the files may take %d", memory, most)
+		}
+	}
+}
+
+func TestAllowance(t *testing.T) {
+	for _, row := range []struct {
+		line        string
+		use         diskUse
+		wantMB      int64
+		needRewrite bool
+	}{
+		{"", diskUse{memory: 80 * mb}, 184, false},
+		{"maxmemory 20gb", diskUse{memory: 80 * mb, increments: 138*mb - 1}, 184, false},
+		{"maxmemory 20gb", diskUse{memory: 80 * mb, increments: 138 * mb}, 184, true},
+		{"", diskUse{memory: 200 * mb}, 256, false},
+		{"", diskUse{memory: 2000 * mb}, 800, false},
+		{"", diskUse{memory: 5 * mb, base: 55 * mb}, 64, false},
+		{"", diskUse{memory: 5 * mb, base: 56 * mb}, 64, true},
+		{"", diskUse{memory: 5 * mb, space: 40 * mb}, 4, false},
+		{"", diskUse{memory: 5 * mb, space: 1}, 1, false},
+		{"", diskUse{memory: 80 * mb, space: 1}, 16, false},
+		{"auto-aof-rewrite-min-size 5gb", diskUse{memory: 5 * mb, increments: 100 * mb, space: 2032 * mb}, 1000, false},
+		{"auto-aof-rewrite-min-size 5gb", diskUse{memory: 5 * mb, increments: 750 * mb, space: 2032 * mb}, 1000, true},
+		{"auto-aof-rewrite-percentage 0", diskUse{memory: 5 * mb, increments: 750 * mb, space: 2032 * mb}, 1000, false},
+	} {
+		c := unittest.Config(t, row.line)
+		if got, need := row.use.allowance(c), row.use.needsRewrite(c); got != row.wantMB*mb || need != row.needRewrite {
+			t.Errorf("%q, %+v: %d bytes and %t, want %d MB and %t", row.line, row.use, got, need, row.wantMB, row.needRewrite)
+		}
+	}
+}
+
+func TestSmallDiskRewritesSoonerAndWarns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, disk := startRoomy(t)
-		aof := f.AOF()
-		aof.Configure(persistence.Settings{Policy: persistence.No, RewritePercentage: 100, RewriteMinBytes: 2 << 20})
-		go f.KeepLog()
-		synctest.Wait()
-		after := func(wait time.Duration, want uint64) {
-			t.Helper()
-			before := aof.Stats().Rewrites
-			time.Sleep(wait)
-			synctest.Wait()
-			if got := aof.Stats().Rewrites - before; got != want || f.Status().AOF.RewriteDue {
-				t.Fatalf("%d rewrites, want %d; scheduled: %t", got, want, f.Status().AOF.RewriteDue)
-			}
-		}
+		f, disk := startKeeping(t, 1<<40, 5*mb)
+		f.growBy(4 * mb)
+		f.wantRewrites("on a large disk", 0)
+		disk.size.Store(40 * mb)
 		for range 2 {
-			f.growTo(3 << 20)
-			after(59*time.Second, 0)
-			after(2*time.Second, 1)
-			after(2*time.Minute, 0)
+			f.wantRewrites("beyond 3 MB of an allowance of 4", 1)
+			f.growBy(2 * mb)
+			f.wantRewrites("with 2 MB", 0)
+			f.growBy(mb)
 		}
-		f.growTo(3 << 20)
-		disk.room.Store(17 << 20)
-		after(time.Second, 0)
-		disk.room.Store(16 << 20)
-		after(time.Second, 1)
-		aof.StartOver()
-		after(time.Second, 1)
+		if room := f.Status().Room; room.NeededBytes != 16*mb || room.FreeBytes < 39*mb {
+			t.Errorf("%+v", room)
+		}
+		disk.size.Store(15 * mb)
+		f.wantRewrites("on a smaller disk", 1)
+		if room := f.Status().Room; room.FreeBytes >= room.NeededBytes {
+			t.Errorf("%+v gives no warning", room)
+		}
+		f.AOF().StartOver()
+		f.wantRewrites("after a full resync", 1)
 	})
 }
 
-// However many calls come, a slow rewrite leaves the AOF no longer than its allowance and a base.
-func TestSlowRewriteHurriesAtItsAllowance(t *testing.T) {
-	testenv.SkipUnlessAll(t)
-	const keys, turnBytes = 100_000, 120_000
-	var took []time.Duration
-	for _, allowance := range []int64{0, 13 << 20, 100 << 20} {
-		synctest.Test(t, func(t *testing.T) {
-			f, disk := startRoomy(t)
-			disk.room.Store(roomPerAllowance * allowance)
-			sink, aof := &shard.Sink{Set: f.Shards}, f.AOF()
-			for i := range keys {
-				sink.Store(0, fmt.Append(nil, "key:", i), f.Clock.Now()+int64(time.Hour))
-			}
-			f.growTo(1 << 20)
-			began, before, peak := time.Now(), aof.Stats().CurrentBytes, int64(0)
-			rewrite, err := aof.Rewrite(f.logHeader())
-			f.must(err)
-			f.must(f.writeBase(aof, rewrite, func(i int, encode func()) error {
-				peak = aof.Stats().CurrentBytes + turnBytes
-				f.growTo(peak)
-				return directly(i, encode)
-			}))
-			took = append(took, time.Since(began))
-			const ofEmptyDatabases = 20 * turnBytes
-			if most := max(allowance, before) + aof.Stats().BaseBytes + persistence.RewriteLagBytes + ofEmptyDatabases; peak > most {
-				t.Errorf("with an allowance of %d, the AOF had %d bytes, want at most %d", allowance, peak, most)
-			}
-			if got := start(t, f.disk, "appendonly yes").Shards.Len(0); got != keys+1 {
-				t.Errorf("%d keys were restored", got)
-			}
-		})
-	}
-	if took[1] < 2*took[0] || took[2] < 2*took[1] {
-		t.Errorf("the rewrites took %v, want each much longer than the one before", took)
-	}
-}
-
-// A long AOF does not delay a start by a rewrite, even on a full disk. A shutdown shortens it if it can.
-func TestLongAOFAtStartAndShutdown(t *testing.T) {
-	testenv.SkipUnlessAll(t)
+func TestFilesShrinkWithTheKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, _ := startRoomy(t)
-		f.growTo(65 << 20)
-		f.disk.SetCapacity(0)
-		f = start(t, f.disk, "appendonly yes")
-		f.must(f.CloseLog())
-		f.wantLogged("The AOF stays as long as it is", 1)
-
-		f.disk.SetCapacity(-1)
-		f = start(t, f.disk, "appendonly yes")
-		f.Shards.SetMinTTL(5 * time.Second)
-		skipped := f.Shards.Key(0, []byte("skipped"))
-		f.must(f.Shards.EngineOf(skipped).Throttle(&skipped, &gcra.Limit{Count: 100, Period: 60}, 1, &gcra.Decision{}))
-		f.must(f.CloseLog())
-		f = start(t, f.disk, "appendonly yes")
-		if keys, bytes := f.Shards.Len(0), f.AOF().Stats().CurrentBytes; keys != 2 || bytes > 1<<20 {
-			t.Errorf("%d keys in %d bytes", keys, bytes)
+		const keys = 150
+		f, _ := startKeeping(t, 16*mb, mb, "save 3600 1")
+		sink := &shard.Sink{Set: f.Shards}
+		f.usedBytes = 9 * mb
+		for i := range keys {
+			sink.Store(0, fmt.Append(nil, i, strings.Repeat("k", 60_000), i), f.Clock.Now()+int64(time.Hour))
+		}
+		f.set(0, "stays")
+		f.must(f.Snapshots.AtOnce())
+		f.wantRewrites("with many keys", 1)
+		time.Sleep(time.Hour - 5*time.Second)
+		f.set(0, "stays")
+		f.wantRewrites("while they live", 0)
+		time.Sleep(5 * time.Second)
+		synctest.Wait()
+		f.Shards.Advance(f.Clock.Now())
+		f.usedBytes = mb
+		f.wantRewrites("after they have expired", 1)
+		time.Sleep(time.Hour)
+		if aof, snapshot := f.AOF().Stats(), f.sizeOf("dump.rdb"); aof.CurrentBytes+snapshot > 1000 || aof.Rewrites != 3 || f.Snapshots.Status().Count != 2 {
+			t.Errorf("%+v, and %d snapshots, the last of %d bytes", aof, f.Snapshots.Status().Count, snapshot)
 		}
 	})
 }

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"math"
 	"os"
 	"strings"
 	"sync"
@@ -34,11 +35,11 @@ func LogSettings(c *config.Config) persistence.Settings {
 	if err != nil {
 		panic("server: the table of directives allows an invalid appendfsync: " + err.Error())
 	}
-	return persistence.Settings{
-		Policy:            policy,
-		RewritePercentage: c.AutoAOFRewritePercentage,
-		RewriteMinBytes:   c.AutoAOFRewriteMinSize,
+	settings := persistence.Settings{Policy: policy, RewritePercentage: c.AutoAOFRewritePercentage, RewriteMinBytes: c.AutoAOFRewriteMinSize}
+	if choosesRewrites(c) {
+		settings.RewriteMinBytes = math.MaxInt64 // the allowance takes the place of Redis's rule
 	}
+	return settings
 }
 
 // WritesThrough reports whether the AOF is to be flushed before replies. Under appendfsync always, it
@@ -99,26 +100,19 @@ func (s *Store) logHeader() persistence.RDBHeader {
 	return persistence.RDBHeader{ClockNanos: s.Clock.Now(), Version: serverid.RedisVersion, AOFBase: true}
 }
 
-// KeepLog does the log's timed work until the loops have ended.
+// KeepLog does the log's timed work, and keeps the files within their bounds, until the loops have ended.
 func (s *Store) KeepLog() {
 	var trouble error
-	var postponed postponement
+	var sizes gauge
 	resting := everyTick
 	for s.StandBy(everyTick, resting) {
-		aof := s.aof.Load()
-		if aof == nil {
-			resting = clock.RestMost
-			continue
+		resting = clock.RestMost
+		if aof := s.aof.Load(); aof != nil {
+			resting = everyLook
+			aof.Tick(s.Clock.Now())
+			trouble = s.tellOfTrouble(trouble, aof.Err())
 		}
-		resting = everyLook
-		now := s.Clock.Now()
-		aof.Tick(now)
-		trouble = s.tellOfTrouble(trouble, aof.Err())
-		if aof.RewriteDue(now) && postponed.isOver(aof.Stats(), s.allowance(aof)) {
-			if err := s.RewriteLog(aof); err != nil {
-				s.Log.Warning("Background append only file rewriting failed: %v", err)
-			}
-		}
+		s.keepWithinBounds(&sizes)
 	}
 }
 
@@ -154,17 +148,22 @@ func (s *Store) RewriteLog(aof *persistence.Log) error {
 
 // writeBase writes a new base while the loops keep working. Then it puts the base in place, or discards it after an error.
 func (s *Store) writeBase(aof *persistence.Log, rewrite *persistence.Rewrite, use UsePiece) error {
-	rewrite.WriteOrigin(s.Stream.Origin())
-	rewrite.WriteScripts(s.Scripts.Texts())
-	base := &baseWriter{PieceWriter: rewrite, stats: aof.Stats, startBytes: aof.Stats().CurrentBytes}
-	out := s.paced(base)
-	base.allowance = func() int64 { return s.allowance(aof) }
-	out.isUrgent, out.mayBeSlow, out.flush = base.isUrgent, base.hasTime, rewrite.Flush
-	if err := s.Shards.WriteBase(out, use, base.piecesAtOnce); err != nil {
-		rewrite.Abort(err)
+	base := s.newBaseWriter(aof, rewrite)
+	if err := s.writeKeys(base, use); err != nil {
 		return err
 	}
-	return rewrite.Finish(out.pausesUntil(time.Now().Add(maxRemoval)))
+	return rewrite.Finish(base.pausesUntil(time.Now().Add(maxRemoval)))
+}
+
+// writeKeys writes all that a base has. After an error, the rewrite is over.
+func (s *Store) writeKeys(base *baseWriter, use UsePiece) error {
+	base.rewrite.WriteOrigin(s.Stream.Origin())
+	base.rewrite.WriteScripts(s.Scripts.Texts())
+	err := s.Shards.WriteBase(base, use, base.piecesAtOnce)
+	if err != nil {
+		base.rewrite.Abort(err)
+	}
+	return err
 }
 
 // rewriteTimes records how long rewrites take.
@@ -233,27 +232,6 @@ func (s *Store) tellOfUnlisted(aof *persistence.Log) {
 		s.Log.Warning("The folder %s contains log files that no manifest lists: %s. They are neither loaded nor changed. If the manifest was lost, stop the server, restore the manifest and start again.",
 			s.Config().AppendDirname, strings.Join(names, ", "))
 	}
-}
-
-// CloseLog writes what is left, once the loops have ended.
-func (s *Store) CloseLog() error {
-	s.rewrites.Wait()
-	s.logCloses.Wait()
-	aof := s.aof.Load()
-	if aof == nil {
-		return nil
-	}
-	s.Shards.WriteSkipped() // only a crash may lose them
-	s.Shards.HandOverRest()
-	s.shortenLog(aof)
-	if !s.Config().ClusterEnabled {
-		aof.RecordOffset(s.Stream.Offset()) // the next start may be with sync-replicas
-	}
-	s.writeMissingBase(aof) // a replica may have got other keys a moment ago
-	if err := aof.Close(); !s.abandoned.Load() {
-		return err
-	}
-	return nil
 }
 
 // LogBufferBytes returns how much memory changes take that wait to be written to the log.

@@ -27,18 +27,12 @@ func (s *Store) CompleteLog() error {
 // writeMissingBase makes the rewrite that the log waits for, unless that is under way. The log keeps
 // the error. Nothing else may use the shards.
 func (s *Store) writeMissingBase(aof *persistence.Log) {
-	if aof.Stats().WaitingForBase {
-		_ = s.rewriteAtOnce(aof)
+	if !aof.Stats().WaitingForBase {
+		return
 	}
-}
-
-// rewriteAtOnce makes a rewrite while nothing else uses the shards.
-func (s *Store) rewriteAtOnce(aof *persistence.Log) error {
-	rewrite, err := aof.Rewrite(s.logHeader())
-	if err != nil {
-		return err
+	if rewrite, err := aof.Rewrite(s.logHeader()); err == nil {
+		_ = s.writeBase(aof, rewrite, s.askingForTime(directly))
 	}
-	return s.writeBase(aof, rewrite, s.askingForTime(directly))
 }
 
 // Abandon lets the server end with outdated files, because another server has the keys. It takes no

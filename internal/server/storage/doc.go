@@ -46,39 +46,22 @@
 //
 // # Rewrites
 //
-// A rewrite is due when the AOF has grown by auto-aof-rewrite-percentage of its base, since the last
-// rewrite or the start. At 100, that is at the latest when the AOF has three times the size of its
-// base, plus 1 MiB.
+// A rewrite is due when the increments have three quarters of their allowance (allowance.go), and a stop
+// ends with one (closelog.go). If auto-aof-rewrite-percentage or auto-aof-rewrite-min-size is set, only the
+// disk's room limits the allowance, and a rewrite is also due when the AOF has grown by that percentage of
+// its base, since the last rewrite or the start. docs/dev/decisions/0033-rare-rewrites.md says why.
 //
-// Unless that directive or auto-aof-rewrite-min-size is set, a due rewrite waits for up to a minute, or
-// until the AOF has three quarters of its allowance (allowance.go). Within the allowance, it copies about
-// 200,000 keys a second while keys change. docs/dev/decisions/0033-rare-rewrites.md says why.
-//
-// Otherwise, while keys change, a rewrite or a snapshot slows itself to about 600,000 keys a second.
-// Once a rewrite's increment is 1 MiB longer than the base that it has written so far, it
-// stops pausing. One goroutine writes the base, so enough busy shards can still outrun it. The AOF's
-// first rewrite always runs at full speed.
-//
-// A snapshot takes up to 1.6 times the memory of its keys, and there are two while one replaces the
-// other. During a rewrite, the AOF takes up to five times the size of a snapshot, or its allowance and
-// two snapshots.
+// While keys change, a snapshot slows itself to about 600,000 keys a second. A rewrite copies about 200,000,
+// or as many as it takes to end within the allowance. One goroutine writes the base, so enough busy shards
+// can still outrun it. The AOF's first rewrite always runs at full speed.
 //
 // # Skipped calls
 //
-// Package engine decides which calls are skipped, in skip.go and slack.go. Only calls that take tokens are, and never a
+// Package engine decides which calls are skipped, in skip.go. Only calls that take tokens are, and never a
 // reservation or a settlement, so a limit is never stricter after a crash. WAITAOF does not prevent it. A replica writes
-// every call. A shutdown, or lowering either setting, writes the keys with skipped calls, and blocks calls meanwhile.
+// every call. A shutdown, or lowering aof-min-ttl, writes the keys with skipped calls, and blocks calls meanwhile.
 //
 // A rewrite cannot tell a bucket from a ban, a long window or a number that was SET. So each shard
 // keeps fingerprints of about the last 130,000 skipped states, in 512 KiB, and a rewrite leaves out
 // only those states.
-//
-// For a caller with a temporary assignment, or whose calls name a plan, the slack is a share of the
-// limit's lowest count in any plan, or of the usage once that is higher. With a top-up, a temporary
-// override or a count of a billion or more, it is a share of the usage. An edit of the policy file that
-// lowers a count starts a rewrite.
-//
-// Nothing records which counters lack calls, so lowering aof-slack-percent appends every key that may
-// be such a counter. A shutdown rewrites the AOF instead, unless another rewrite is running or
-// auto-aof-rewrite-percentage is 0.
 package storage

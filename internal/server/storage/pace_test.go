@@ -10,7 +10,6 @@ import (
 	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/shard"
 	"github.com/cellserver/cellserver/internal/sys/vfs/vfstest"
-	"github.com/cellserver/cellserver/persistence"
 )
 
 type countingWriter struct {
@@ -27,7 +26,7 @@ func TestPacer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var changes uint64
 		out := &countingWriter{}
-		p := &pacer{PieceWriter: out, changes: func() uint64 { return changes }}
+		p := &pacer{PieceWriter: out, activity: activity{changes: func() uint64 { return changes }}}
 		write := func(pieces, bytes int, changed uint64) time.Duration {
 			began := time.Now()
 			for range pieces {
@@ -50,11 +49,7 @@ func TestPacer(t *testing.T) {
 		if took := write(100, pacedBytes, 0); took != quietAfter {
 			t.Errorf("the pauses go on for %v after the last change, want %v", took, quietAfter)
 		}
-		p.isUrgent = func() bool { return true }
-		if took := write(100, pacedBytes, 1); took != 0 {
-			t.Errorf("urgent work pauses for %v", took)
-		}
-		if out.bytes != 325*pacedBytes {
+		if out.bytes != 225*pacedBytes {
 			t.Errorf("%d bytes were written", out.bytes)
 		}
 		out.err = errors.New("disk full")
@@ -62,37 +57,39 @@ func TestPacer(t *testing.T) {
 	})
 }
 
-// TestRewriteKeepsUp: however fast calls come between its turns, a rewrite's increment stays about as
-// short as its base.
+// TestRewriteKeepsUp: however fast calls come between its turns, a rewrite ends before they have used up its
+// headroom. With few calls, it takes its time.
 func TestRewriteKeepsUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const keys, callsPerTurn = 60_000, 2000
-		f := start(t, vfstest.NewDisk(1), "appendonly yes", "appendfsync no")
-		sink, aof := &shard.Sink{Set: f.Shards}, f.AOF()
-		call := func(keys int) {
+	const keys = 60_000
+	var took []time.Duration
+	for _, turnBytes := range []int64{60_000, 100} {
+		synctest.Test(t, func(t *testing.T) {
+			f := start(t, vfstest.NewDisk(1), "appendonly yes", "appendfsync no")
+			sink, aof := &shard.Sink{Set: f.Shards}, f.AOF()
 			for i := range keys {
 				sink.Store(0, fmt.Append(nil, "key:", i), f.Clock.Now()+int64(time.Hour))
 			}
-			f.set(0, "key:0")
-			aof.Flush()
-		}
-		call(keys)
-		rewrite, err := aof.Rewrite(f.logHeader())
-		f.must(err)
-		var turnBytes int64
-		f.must(f.writeBase(aof, rewrite, func(i int, encode func()) error {
-			before := aof.Stats().CurrentBytes
-			call(callsPerTurn)
-			turnBytes = aof.Stats().CurrentBytes - before
-			return directly(i, encode)
-		}))
-		stats := aof.Stats()
-		most := stats.BaseBytes + persistence.RewriteLagBytes + 2*engine.Databases*turnBytes // an empty one takes a turn too
-		if increment := stats.CurrentBytes - stats.BaseBytes; increment > most {
-			t.Errorf("the base has %d bytes and its increment %d, with %d in each turn", stats.BaseBytes, increment, turnBytes)
-		}
-		if got := start(t, f.disk, "appendonly yes").Shards.Len(0); got != keys {
-			t.Errorf("%d keys were restored", got)
-		}
-	})
+			f.growBy(1)
+			f.usedBytes = keys * 30
+			rewrite, err := aof.Rewrite(f.logHeader())
+			f.must(err)
+			began, headroom := time.Now(), f.newBaseWriter(aof, rewrite).headroom
+			f.must(f.writeBase(aof, rewrite, func(i int, encode func()) error {
+				f.growBy(turnBytes)
+				return directly(i, encode)
+			}))
+			took = append(took, time.Since(began))
+			stats := aof.Stats()
+			most := headroom + 2*engine.Databases*turnBytes // an empty one takes a turn too
+			if increment := stats.CurrentBytes - stats.BaseBytes; increment > most {
+				t.Errorf("the increment has %d bytes, want at most %d", increment, most)
+			}
+			if got := start(t, f.disk, "appendonly yes").Shards.Len(0); got < keys {
+				t.Errorf("%d keys were restored", got)
+			}
+		})
+	}
+	if took[1] < 2*took[0] {
+		t.Errorf("the rewrites took %v, want the second much longer", took)
+	}
 }

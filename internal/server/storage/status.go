@@ -11,6 +11,7 @@ type Status struct {
 	Loading   LoadingStatus
 	Snapshots SnapshotStatus
 	AOF       AOFStatus
+	Room      RoomStatus
 }
 
 // A LoadingStatus says how far the load after a start has got.
@@ -45,14 +46,12 @@ type AOFStatus struct {
 
 // Status returns how the store does. It waits for no loop.
 func (s *Store) Status() (status Status) {
-	status.Loading, status.Snapshots = s.LoadingStatus(), s.Snapshots.Status()
+	status.Loading, status.Snapshots, status.Room = s.LoadingStatus(), s.Snapshots.Status(), s.diskUse.Load().room()
 	a := &status.AOF
 	a.LastRewriteSeconds, a.CurrentRewriteSeconds = s.rewriting.seconds(s.Clock.Uptime())
 	if aof := s.aof.Load(); aof != nil {
 		a.Enabled, a.Stats, a.Err = true, aof.Stats(), aof.Err()
-		// Scripts wait for a scheduled rewrite, so one that may be postponed does not count.
-		mayWait := choosesRewrites(s.Config()) && a.Err == nil && !a.Stats.WaitingForBase
-		a.RewriteDue = !mayWait && aof.RewriteDue(s.Clock.Now())
+		a.RewriteDue = aof.RewriteDue(s.Clock.Now())
 	}
 	return status
 }

@@ -27,6 +27,8 @@ type Options struct {
 
 	Scripts *scriptstore.Store
 
+	// UsedBytes returns used_memory.
+	UsedBytes func() int64
 	// BetweenPasses runs encode while nothing else uses a shard. It fails once the loops have ended.
 	BetweenPasses func(shard int, encode func()) error
 	// AttachAOF has all shards write to aof from their next pass on; nil: to none. It does not wait.
@@ -69,6 +71,8 @@ type Store struct {
 	rewriting rewriteTimes
 	logCloses sync.WaitGroup // the closing of logs that were turned off
 
+	diskUse atomic.Pointer[diskUse] // at KeepLog's last turn
+
 	dirs       dirLocks
 	releaseDir func() // see LockDir; nil: the server has none
 
@@ -84,6 +88,7 @@ func New(options Options) *Store {
 	s := &Store{Options: options, dirs: dirLocks{held: make(map[string]*dirLock)}}
 	s.Snapshots = &Snapshots{store: s, saved: time.Now(), took: -1}
 	s.loading.active.Store(true)
+	s.diskUse.Store(&diskUse{})
 	return s
 }
 

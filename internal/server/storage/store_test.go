@@ -32,6 +32,8 @@ type fixture struct {
 	logged  func() string
 	place   persistence.StreamPlace // what SnapshotPlace returns
 	watched []int64                 // what WatchRollback has got
+
+	usedBytes int64
 }
 
 func newFixture(t *testing.T, disk *vfstest.Disk, lines ...string) *fixture {
@@ -48,6 +50,7 @@ func newFixture(t *testing.T, disk *vfstest.Disk, lines ...string) *fixture {
 
 		Scripts: &scriptstore.Store{Cache: script.New(script.Options{})},
 
+		UsedBytes:     func() int64 { return f.usedBytes },
 		BetweenPasses: directly,
 		AttachAOF: func(aof *persistence.Log) {
 			for _, i := range f.Shards.All() {
