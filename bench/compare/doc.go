@@ -128,7 +128,7 @@
 // cannot carry the rate shows fewer calls a second, and its turn takes longer. -rows selects from:
 //
 //	bare         a bare server
-//	floor        the same, while another process writes 92 bytes for each call, as an AOF's record has
+//	floor        the same, while another process writes 21 bytes for each call, as an AOF's record has
 //	durable      the default settings
 //	baseline     the binary of -baseline, with an AOF that skips the same calls
 //	redis        the peer, with an AOF that is synced once a second

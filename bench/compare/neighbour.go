@@ -21,7 +21,7 @@ const (
 // write writes to a file in the folder until ctx ends, and syncs once a second. Unless it copies files, it
 // bypasses the page cache where it can, so that it takes little time from the cores.
 func (n neighbour) write(ctx context.Context, folder string, callsPerSecond int) error {
-	const pieceBytes, fileBytes, recordBytes = 512 << 10, 1 << 30, 92
+	const pieceBytes, fileBytes, recordBytes = 512 << 10, 1 << 30, 21
 	if n == noNeighbour {
 		return nil
 	}

@@ -41,7 +41,7 @@ func parseOptions(arguments []string) (o options, err error) {
 	flags.StringVar(&o.access.User, "user", "", "user to log in as; the password is taken from "+passwordVariable)
 	useTLS := flags.Bool("tls", false, "connect with TLS")
 	authority := flags.String("cacert", "", "with -tls, a PEM file of authorities to trust (default: the system's)")
-	form := flags.String("form", "plain", "plain, pthrottle, window, calendar, numbers, signs, tag, three, per-minute, short-lived or check")
+	form := flags.String("form", "plain", "plain, pthrottle, window, calendar, numbers, signs, tag, three, per-minute, short-lived, check or check-uuid")
 	flags.IntVar(&o.workload.Keys, "keys", 2_000_000, "number of keys")
 	flags.StringVar((*string)(&o.workload.Distribution), "distribution", "uniform", "of calls over keys: uniform, zipf or hot")
 	flags.Float64Var(&o.workload.Refused, "refused", 0, "share of calls that ask for more than their limit, 0 to 1")

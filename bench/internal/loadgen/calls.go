@@ -17,10 +17,14 @@ type template struct {
 	text    []byte
 	numbers []int // where they go
 	digits  []int // where the last of them goes alone
+
+	uuidAt    int // 0: there is no keyUUID
+	namespace int
 }
 
 func newTemplate(words []string, namespace int) template {
-	t := template{text: respclient.Append(nil, words...)}
+	t := template{text: respclient.Append(nil, words...), namespace: namespace}
+	t.uuidAt = max(0, bytes.Index(t.text, []byte(keyUUID)))
 	for at, b := range t.text {
 		if b == LastDigit[0] {
 			t.digits = append(t.digits, at)
@@ -53,7 +57,21 @@ func (t *template) append(dst []byte, key uint32) []byte {
 	for _, at := range t.digits {
 		dst[start+at] = '0' + byte(key%10)
 	}
+	if t.uuidAt > 0 {
+		putUUID(dst[start+t.uuidAt:], uint64(t.namespace)<<32|uint64(key))
+	}
 	return dst
+}
+
+func putUUID(dst []byte, seed uint64) {
+	var random rand.PCG
+	random.Seed(seed, 0)
+	halves := [2]uint64{random.Uint64(), random.Uint64()}
+	for i := range len(keyUUID) {
+		if half := &halves[i/len("????????-????-????")]; keyUUID[i] != '-' {
+			dst[i], *half = "0123456789abcdef"[*half%16], *half/16
+		}
+	}
 }
 
 // totals add up replies in a way that does not depend on their order.

@@ -2,6 +2,7 @@ package loadgen
 
 import (
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -26,6 +27,20 @@ func TestZipf(t *testing.T) {
 		if got := counts[rank-1]; math.Abs(got/want-1) > 0.1 {
 			t.Errorf("key number %d has %.0f calls, want %.0f", rank, got, want)
 		}
+	}
+}
+
+func TestEachKeyHasItsOwnUUID(t *testing.T) {
+	form, _ := FormNamed("check-uuid")
+	call, seen := newTemplate(form.Words, 7), map[string]bool{}
+	for key := range uint32(2000) {
+		text := string(call.append(nil, key%1000))
+		if seen[text] = true; !regexp.MustCompile(`\n[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\r`).MatchString(text) {
+			t.Fatalf("%q has no UUID", text)
+		}
+	}
+	if len(seen) != 1000 {
+		t.Errorf("1000 keys have %d UUIDs", len(seen))
 	}
 }
 

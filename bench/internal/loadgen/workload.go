@@ -10,6 +10,9 @@ import (
 // KeyNumber stands for the number of a key in the words of a Form. Calls have 12 digits in its place.
 const KeyNumber = "############"
 
+// keyUUID stands for a UUID that depends on the key's number. Unlike numbers, two of them have nothing in common.
+const keyUUID = "????????-????-????-????-????????????"
+
 // MaxKeys is the most keys that a workload can have.
 const MaxKeys = 100_000_000
 
@@ -32,7 +35,8 @@ type Form struct {
 // MonthLimit is the monthly budget in the form check.
 const MonthLimit = 10_000
 
-// Forms returns the usual forms of a call, the plain one first. All keys and identities have 16 bytes.
+// Forms returns the usual forms of a call, the plain one first. All keys and identities have 16 bytes,
+// except for the UUIDs of the last.
 func Forms() []Form {
 	const key, tag = "key:" + KeyNumber, "{" + KeyNumber + "}"
 	long := func(name, call string) Form {
@@ -42,6 +46,7 @@ func Forms() []Form {
 	large.Limit, large.Quantity = 10_000_000_000, 1_000_000
 	three := long("three", "CL.MTHROTTLE "+tag+":a 9999 1 3600 1 "+tag+":b 9999 1 3600 1 "+tag+":c 9999 1 3600 1")
 	three.Limits = 3
+	policy := fmt.Sprintf("load minute 100/1m burst 20\nload month %d/month\n", MonthLimit)
 	return []Form{
 		long("plain", "CL.THROTTLE "+key+" 9999 1 3600 1"),
 		long("pthrottle", "CL.PTHROTTLE "+key+" 9999 1 3600000 1"),
@@ -55,8 +60,8 @@ func Forms() []Form {
 		// A key lives for 60 ms after a call, so most calls create theirs.
 		{Name: "per-minute", Words: strings.Fields("CL.THROTTLE " + key + " 15 30 60 1"), Limit: 16, Quantity: 1},
 		{Name: "short-lived", Words: strings.Fields("CL.THROTTLE " + key + " 100 1000 60 1"), Limit: 101, Quantity: 1},
-		{Name: "check", Words: strings.Fields("CL.CHECK " + key + " load 1"), Limit: 20, Quantity: 1,
-			Policy: fmt.Sprintf("load minute 100/1m burst 20\nload month %d/month\n", MonthLimit)},
+		{Name: "check", Words: strings.Fields("CL.CHECK " + key + " load 1"), Limit: 20, Quantity: 1, Policy: policy},
+		{Name: "check-uuid", Words: strings.Fields("CL.CHECK " + keyUUID + " load 1"), Limit: 20, Quantity: 1, Policy: policy},
 	}
 }
 

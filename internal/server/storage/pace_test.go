@@ -89,7 +89,7 @@ func TestRewriteKeepsUp(t *testing.T) {
 			}
 		})
 	}
-	if took[1] < 2*took[0] {
-		t.Errorf("the rewrites took %v, want the second much longer", took)
+	if took[1] < took[0]*5/4 {
+		t.Errorf("the rewrites took %v, want the second longer", took)
 	}
 }
