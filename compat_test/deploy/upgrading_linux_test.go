@@ -39,10 +39,11 @@ type installation struct {
 	setup        setup
 	sentinelPort string
 	ledgers      []*ledger
+	restarts     int // each has left resting keys
 }
 
-// TestUpgradingPage goes from the last release to this build, back, and forward again, under load. The
-// servers have no settings for persistence.
+// TestUpgradingPage goes from the last release to this build and back twice, and then forward again, under
+// load. The servers have no settings for persistence.
 func TestUpgradingPage(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
@@ -53,7 +54,7 @@ func TestUpgradingPage(t *testing.T) {
 			in := install(t, setup, old)
 			in.run(harness.CodeBlocks(t, upgradingPage, "Before you start", 1)[0], "NODE="+in.nodes[0].Address)
 			defer in.keepLedgers()()
-			for _, binary := range []string{current, old, current} {
+			for _, binary := range []string{current, old, current, old, current} {
 				if binary == old {
 					in.checkFiles(old)
 				}
@@ -171,11 +172,47 @@ func (in *installation) awaitNodes(n *managedNode) {
 }
 
 func (in *installation) restart(n *managedNode, binary string) {
+	in.addRestingKeys()
 	n.Stop(syscall.SIGTERM)
 	n.program = binary
 	n.start()
 	in.awaitNodes(n)
 	in.awaitCalls()
+	in.checkRestingKeys()
+}
+
+// addRestingKeys changes keys just before a restart and never again, so that they have to come through all later files.
+func (in *installation) addRestingKeys() {
+	master, _ := in.roles()
+	id := fmt.Sprint("resting", in.restarts)
+	in.restarts++
+	master.do("CL.ASSIGN", id, "PLAN", "pro")
+	master.do("CL.CHECK", id, "api", 7)
+	master.do("CL.THROTTLE", id+":bucket", 9, 1, 86400, 7)
+	master.do("SET", id+":kept", "text")
+	master.do("SET", id+":deleted", "text")
+	master.do("DEL", id+":deleted")
+}
+
+func (in *installation) checkRestingKeys() {
+	master, _ := in.roles()
+	for i := range in.restarts {
+		id := fmt.Sprint("resting", i)
+		for command, want := range map[string]string{
+			"CL.CHECK " + id + " api 0":                 fmt.Sprint(" ", ledgerLimit, ledgerLimit-7, " "),
+			"CL.THROTTLE " + id + ":bucket 9 1 86400 0": "[0 10 3 ",
+			"GET " + id + ":kept":                       "text",
+			"EXISTS " + id + ":deleted":                 "0",
+		} {
+			var words []any
+			for word := range strings.FieldsSeq(command) {
+				words = append(words, word)
+			}
+			if got := master.do(words...); !strings.Contains(got, want) {
+				in.t.Fatalf("after restart %d, %s gets %s, want %q in it", in.restarts, command, got, want)
+			}
+		}
+	}
 }
 
 func (in *installation) restartAll(binary string) {
