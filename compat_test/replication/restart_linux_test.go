@@ -199,11 +199,11 @@ func TestRestartRefusesRollback(t *testing.T) {
 		}},
 		"lost AOF tail": {"yes", func(dir string) error {
 			path := filepath.Join(dir, "appendonlydir", "appendonly.aof.1.incr.aof")
-			content, err := os.ReadFile(path)
+			info, err := os.Stat(path)
 			if err != nil {
 				return err
 			}
-			return os.Truncate(path, int64(strings.LastIndex(string(content), "SET")))
+			return os.Truncate(path, info.Size()*3/4) // in any format, calls take most of the file
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
