@@ -6,6 +6,7 @@ import (
 	"github.com/cellserver/cellserver/internal/server/process"
 	"github.com/cellserver/cellserver/internal/sys/cgroup"
 	"github.com/cellserver/cellserver/internal/sys/slab"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 )
 
 // This file derives the default of maxmemory and the bounds of clients and scripts from the
@@ -20,12 +21,17 @@ const (
 
 // boundMemory sets the default of maxmemory, and the bounds for scripts and clients.
 func (s *Server) boundMemory(c *Config, limit cgroup.MemoryLimit) {
-	if process.DefaultMaxMemory(c, limit.Bytes) {
+	filesInMemory := process.HasFilesInMemory(s.machine.memory, c)
+	if process.DefaultMaxMemory(c, limit.Bytes, filesInMemory) {
 		owner := "machine"
 		if limit.OfGroup {
 			owner = "container"
 		}
-		s.log.Notice("maxmemory is not configured, so it is %d bytes of the %s's %d.", c.MaxMemoryBytes, owner, limit.Bytes)
+		reason := ""
+		if filesInMemory {
+			reason = " Most of the rest is for the files in " + c.Dir + `, which is in memory. With --dir on a disk, or with --save "", more keys fit.`
+		}
+		s.log.Notice("maxmemory is not configured, so it is %d bytes of the %s's %d.%s", c.MaxMemoryBytes, owner, limit.Bytes, reason)
 	}
 	if 0 < c.MaxMemoryBytes && c.MaxMemoryBytes < 1<<20 {
 		s.log.Warning("WARNING: You specified a maxmemory value that is less than 1MB (current value is %d bytes). Are you sure this is "+
@@ -35,19 +41,23 @@ func (s *Server) boundMemory(c *Config, limit cgroup.MemoryLimit) {
 		s.log.Warning("maxmemory is %d bytes, but the container has only %d, so the kernel may kill the server. Lower maxmemory.",
 			c.MaxMemoryBytes, limit.Bytes)
 	}
-	bounds := process.BoundsUnder(limit, c)
+	bounds := process.BoundsUnder(limit, filesInMemory, c)
 	s.bounds.Store(&bounds)
 	s.scripts.SetLimits(bounds.Scripts)
 	s.handshakes.SetMaxBytes(bounds.Handshakes)
 	s.standalone.relay.SetMaxBytes(bounds.Relay)
 }
 
-// followMemoryLimit applies each change of the limit, until the loops have ended.
+// followMemoryLimit applies each change of the limit, and of whether the files count against it, until the loops have ended.
 func (s *Server) followMemoryLimit() {
+	var seen *Config // only CONFIG SET moves the files, so the disk is not asked each time
 	for s.standBy(limitEvery, restingLimitEvery) {
-		if limit := s.machine.memory.Limit(); limit != s.bounds.Load().Limit {
+		c, bounds := s.config(), s.bounds.Load()
+		haveFilesMoved := c != seen && process.HasFilesInMemory(s.machine.memory, c) != bounds.FilesInMemory
+		if limit := s.machine.memory.Limit(); limit != bounds.Limit || haveFilesMoved {
 			s.applyMemoryLimit(limit)
 		}
+		seen = c
 	}
 }
 
@@ -55,8 +65,9 @@ func (s *Server) followMemoryLimit() {
 func (s *Server) applyMemoryLimit(limit cgroup.MemoryLimit) {
 	s.setting.Lock()
 	defer s.setting.Unlock()
-	before := s.bounds.Load().Limit
-	s.log.Notice("The memory limit has changed: %d bytes instead of %d", limit.Bytes, before.Bytes)
+	if before := s.bounds.Load().Limit; limit != before {
+		s.log.Notice("The memory limit has changed: %d bytes instead of %d", limit.Bytes, before.Bytes)
+	}
 	next := process.WithoutDefaultMaxMemory(s.config()).Clone()
 	s.boundMemory(next, limit)
 	s.settings.Store(next)
@@ -76,6 +87,13 @@ func (s *Server) applyMaxMemory(next *Config) error {
 			"result in key eviction and/or the inability to accept new write commands depending on the maxmemory-policy.", next.MaxMemoryBytes, used)
 	}
 	return nil
+}
+
+// boundDisk returns the machine's disk, whose room respects the memory limit if dir is in memory.
+func (s *Server) boundDisk() vfs.FS {
+	return process.BoundDisk(s.machine.disk, process.DiskOptions{
+		Config: s.config, Bounds: s.bounds.Load, UsedBytes: func() int64 { return s.maxmemory.UsedBytes() },
+	})
 }
 
 // fitHeap tells the Go runtime how much memory it may use.

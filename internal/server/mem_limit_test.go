@@ -23,6 +23,7 @@ import (
 type fakeContainer struct {
 	limit, swap atomic.Int64
 	held        func() int64 // set before the server runs
+	tmpfs       atomic.Value // the folder that is in memory
 }
 
 func (f *fakeContainer) Limit() cgroup.MemoryLimit {
@@ -31,6 +32,8 @@ func (f *fakeContainer) Limit() cgroup.MemoryLimit {
 }
 
 func (f *fakeContainer) MajorFaults() int64 { return 0 }
+
+func (f *fakeContainer) IsInMemory(dir string) bool { return f.tmpfs.Load() == dir }
 
 func (f *fakeContainer) SwapBytes() int64 { return f.swap.Load() }
 

@@ -21,7 +21,7 @@ func (s *Server) makeSockets() *sockmem.Set {
 	var warningDue time.Duration // the set makes one call at a time
 	return sockmem.NewSet(sockmem.Options{
 		Budget: func(sockets int) int64 {
-			return process.SocketBudget(s.machine.memory, s.bounds.Load().Limit.Bytes, sockets)
+			return process.SocketBudget(s.machine.memory, s.bounds.Load().ProcessBytes(s.config()), sockets)
 		},
 		SpareFiles: func() int { return s.config().MaxClients - s.clients() - s.standalone.relay.Len() },
 		Uptime:     s.clock.Uptime,

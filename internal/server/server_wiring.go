@@ -27,7 +27,7 @@ import (
 
 func (s *Server) makeStore() *storage.Store {
 	return storage.New(storage.Options{
-		Disk:   s.machine.disk,
+		Disk:   s.boundDisk(),
 		Config: s.config,
 		Log:    s.log,
 		Clock:  &s.clock,

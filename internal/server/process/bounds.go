@@ -20,7 +20,8 @@ const maxUnsentBytes = 256 << 20
 // MemoryBounds limits the memory of clients and scripts, in bytes. On a large machine the bounds are what a rate limiter can
 // spare. In a small container they are smaller, so that they leave room for the keys.
 type MemoryBounds struct {
-	Limit cgroup.MemoryLimit // from which the others are derived
+	Limit         cgroup.MemoryLimit // from which the others are derived
+	FilesInMemory bool               // the server's files count against Limit too
 
 	Allowed int64 // for the whole process; 0: unknown
 	Scripts script.Options
@@ -39,11 +40,12 @@ type MemoryBounds struct {
 const leastBoundedBytes = 64 << 20
 
 // BoundsUnder returns the bounds for a server with the given limit, whose maxmemory has its default if it is not configured.
-func BoundsUnder(limit cgroup.MemoryLimit, c *config.Config) MemoryBounds {
+func BoundsUnder(limit cgroup.MemoryLimit, filesInMemory bool, c *config.Config) MemoryBounds {
+	given := MemoryBounds{Limit: limit, FilesInMemory: filesInMemory}
 	allowed, maxMemoryBytes := allowedMemory(limit), c.MaxMemoryBytes
 	switch {
 	case maxMemoryBytes > 0 && limit.OfGroup:
-		least := min(leastBoundedBytes, limit.Bytes/100*containerPercent)
+		least := min(leastBoundedBytes, given.ProcessBytes(c)/100*containerPercent)
 		allowed = min(max(least, maxMemoryBytes), limit.Bytes)
 	case maxMemoryBytes > 0 && !c.Given("maxmemory") && allowed > 0:
 		// A default that comes from the whole machine must not override a lower GOMEMLIMIT.
@@ -52,8 +54,16 @@ func BoundsUnder(limit cgroup.MemoryLimit, c *config.Config) MemoryBounds {
 		allowed = max(leastBoundedBytes, maxMemoryBytes)
 	}
 	bounds := BoundsWithin(allowed)
-	bounds.Limit = limit
+	bounds.Limit, bounds.FilesInMemory = limit, filesInMemory
 	return bounds
+}
+
+// ProcessBytes returns the limit, less what the default of maxmemory has left for files in memory; 0: unknown.
+func (b *MemoryBounds) ProcessBytes(c *config.Config) int64 {
+	if !b.FilesInMemory || c.Given("maxmemory") {
+		return b.Limit.Bytes
+	}
+	return min(b.Limit.Bytes, processBytesFor(c.MaxMemoryBytes))
 }
 
 // BoundsWithin returns the bounds for a process that may use the given amount of memory; 0: unknown.

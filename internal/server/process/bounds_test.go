@@ -44,8 +44,8 @@ func TestBoundsOutsideContainers(t *testing.T) {
 		if err := c.Load(strings.Fields("--appendonly no "+row.arguments), nil); err != nil {
 			t.Fatal(err)
 		}
-		DefaultMaxMemory(&c, machine.Bytes)
-		if got := BoundsUnder(machine, &c).Allowed; got != row.allowed {
+		DefaultMaxMemory(&c, machine.Bytes, false)
+		if got := BoundsUnder(machine, false, &c).Allowed; got != row.allowed {
 			t.Errorf("%q with a GOMEMLIMIT of %d: the budget is %d, not %d", row.arguments, row.heapLimit, got, row.allowed)
 		}
 	}

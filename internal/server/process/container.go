@@ -20,24 +20,43 @@ const (
 	// runtime and its garbage take up to 18 MB, and sockets need some too. With less than 8 MB for the
 	// program's code, the kernel keeps dropping it, and the server all but stops.
 	leastRoomBytes = 32 << 20
+	// filesPerMaxMemory is how many times maxmemory the default leaves for files that are in memory. At worst there are
+	// two snapshots and two bases, of up to 1.6 times the keys' memory each. The rest is for the AOF's increments.
+	filesPerMaxMemory = 8
+	// leastShareBesideFiles keeps that default above 0, which would mean no limit, in a tiny container.
+	leastShareBesideFiles = 16
 )
+
+// HasFilesInMemory reports whether the server saves files that count against its memory limit.
+func HasFilesInMemory(g Gauge, c *config.Config) bool { return c.Saves() && g.IsInMemory(c.Dir) }
 
 // DefaultMaxMemory derives maxmemory from the memory of the container or the machine, unless the configuration sets it, and
 // reports whether it did. Without it the kernel could kill the server. If limitBytes is 0, that memory is unknown.
-func DefaultMaxMemory(c *config.Config, limitBytes int64) bool {
+func DefaultMaxMemory(c *config.Config, limitBytes int64, filesInMemory bool) bool {
 	if isSet := c.Given("maxmemory") || c.MaxMemoryBytes > 0; isSet || limitBytes == 0 {
 		return false
 	}
-	c.MaxMemoryBytes = maxMemoryWithin(limitBytes, c.AppendOnly)
+	c.MaxMemoryBytes = maxMemoryWithin(limitBytes, c.AppendOnly, filesInMemory)
 	return true
 }
 
-func maxMemoryWithin(containerBytes int64, appendOnly bool) int64 {
+func maxMemoryWithin(containerBytes int64, appendOnly, filesInMemory bool) int64 {
 	bytes := containerBytes / 100 * containerPercent
+	if filesInMemory { // the most for which processBytesFor and the files fit
+		byPercent := (bytes - logRoomBytes) / (100 + filesPerMaxMemory*containerPercent) * 100
+		byLeastRoom := (containerBytes - leastRoomBytes) / (1 + filesPerMaxMemory)
+		return max(containerBytes/leastShareBesideFiles, min(byPercent, byLeastRoom))
+	}
 	if appendOnly {
 		bytes -= logRoomBytes
 	}
 	return max(containerBytes/2, min(bytes, containerBytes-leastRoomBytes))
+}
+
+// processBytesFor returns the memory that a process with this maxmemory needs.
+func processBytesFor(maxMemoryBytes int64) int64 {
+	maxMemoryBytes = min(maxMemoryBytes, math.MaxInt64/2) // against an overflow
+	return max((maxMemoryBytes+logRoomBytes)/containerPercent*100, maxMemoryBytes+leastRoomBytes)
 }
 
 // WithoutDefaultMaxMemory undoes DefaultMaxMemory for CONFIG REWRITE. Written to the file, the default

@@ -34,7 +34,7 @@ func TestDefaultMaxMemory(t *testing.T) {
 		if err := c.Load([]string{"-"}, strings.NewReader(row.lines+"\n")); err != nil {
 			t.Fatal(err)
 		}
-		if DefaultMaxMemory(&c, row.limit); c.MaxMemoryBytes != row.bytes || c.MaxMemoryPolicy != row.policy {
+		if DefaultMaxMemory(&c, row.limit, false); c.MaxMemoryBytes != row.bytes || c.MaxMemoryPolicy != row.policy {
 			t.Errorf("%q with a limit of %d: %d, %s", row.lines, row.limit, c.MaxMemoryBytes, c.MaxMemoryPolicy)
 		}
 	}
@@ -65,7 +65,7 @@ func TestRewriteLeavesDefaultsOut(t *testing.T) {
 			if err := c.Load([]string{path}, nil); err != nil {
 				t.Fatal(err)
 			}
-			DefaultMaxMemory(&c, limitBytes)
+			DefaultMaxMemory(&c, limitBytes, false)
 			return &c
 		}
 		changed, err := start(before).With([]config.Pair{{Name: row.name, Value: row.value}}, false)

@@ -26,7 +26,8 @@
 //	the script cache     6.25%, at most 256 MB; then old scripts are dropped
 //
 // The memory limit is the container's, or else the machine's memory. It is read through a [Gauge], and all
-// that is derived from it, such as the default of maxmemory, follows its changes.
+// that is derived from it, such as the default of maxmemory, follows its changes. Files on a tmpfs count
+// against that limit: the default of maxmemory leaves room for them, and [BoundDisk] tells how much is left.
 //
 // maxmemory also leaves out garbage, the kernel's network buffers, the AOF's buffer, TLS handshakes,
 // and the connections to a master and to other nodes. While it evicts, the server can exceed

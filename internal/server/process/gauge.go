@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/cellserver/cellserver/internal/sys/cgroup"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 )
 
 // A Gauge tells how much memory the process may have, and how much it has. Tests replace it. Any
@@ -21,6 +22,8 @@ type Gauge interface {
 	HeldBytes() int64
 	// MajorFaults returns how often the process has waited for one of its pages to be read from disk.
 	MajorFaults() int64
+	// IsInMemory reports whether the files in a folder count against the limit.
+	IsInMemory(dir string) bool
 }
 
 // OS is the operating system's Gauge. On macOS its limit is the machine's memory, and on other
@@ -34,6 +37,12 @@ func (OS) Limit() cgroup.MemoryLimit { return limitReader()() }
 
 // SwapBytes is cgroup.SwapBytes.
 func (OS) SwapBytes() int64 { return cgroup.SwapBytes() }
+
+// IsInMemory is true of a tmpfs and a ramfs.
+func (OS) IsInMemory(dir string) bool {
+	_, ok := vfs.InMemory(dir)
+	return ok
+}
 
 // HeldBytes adds up the anonymous pages and the page tables.
 func (OS) HeldBytes() int64 { return heldBytes(fieldsOf("/proc/self/status")) }

@@ -43,10 +43,10 @@ func (m *MemoryWatch) CheckRoom(g Gauge, limitBytes, socketBytes int64) error {
 }
 
 // LimitFor returns a container's limit whose default maxmemory holds keys of the given size.
-func LimitFor(keyBytes int64, appendOnly bool) int64 {
+func LimitFor(keyBytes int64, appendOnly, filesInMemory bool) int64 {
 	const otherBytes = 4 << 20 // what counts towards maxmemory in a server without keys, and some clients
 	limit := keyBytes
-	for maxMemoryWithin(limit, appendOnly) < keyBytes+otherBytes {
+	for maxMemoryWithin(limit, appendOnly, filesInMemory) < keyBytes+otherBytes {
 		limit += 1 << 20
 	}
 	return limit

@@ -3,15 +3,20 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"io"
 	"sync"
+	"time"
 
 	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/server/clock"
 	"github.com/cellserver/cellserver/internal/sys/vfs"
 )
 
 // This file keeps two servers from overwriting each other's files. A server that saves has its dir
 // locked for as long as it runs. One that saves nothing locks it only while it takes a snapshot on request.
+// The lock reaches other machines too, and covers the AOF's folder and a cluster's files.
+
+// renewLockEvery is how soon a busy server replaces a lock file that somebody has removed.
+const renewLockEvery = time.Second
 
 // dirLocks lets several parts of one server share the lock on a directory.
 type dirLocks struct {
@@ -20,7 +25,7 @@ type dirLocks struct {
 }
 
 type dirLock struct {
-	io.Closer
+	vfs.Claim
 	users int
 }
 
@@ -31,15 +36,17 @@ func (d *dirLocks) acquire(disk vfs.FS, dir string) (release func(), err error) 
 	defer d.mu.Unlock()
 	lock := d.held[dir]
 	if lock == nil {
-		locked, err := disk.Lock(dir)
+		locked, err := vfs.ClaimDir(disk, dir)
 		if errors.Is(err, vfs.ErrLocked) {
 			return nil, errDirInUse(dir)
 		}
 		if err != nil {
 			return func() {}, nil
 		}
-		lock = &dirLock{Closer: locked}
+		lock = &dirLock{Claim: locked}
 		d.held[dir] = lock
+	} else if lock.Renew() != nil {
+		return nil, errDirInUse(dir)
 	}
 	lock.users++
 	return func() {
@@ -50,6 +57,30 @@ func (d *dirLocks) acquire(disk vfs.FS, dir string) (release func(), err error) 
 			_ = lock.Close()
 		}
 	}, nil
+}
+
+// renew fails if another process has taken over a directory.
+func (d *dirLocks) renew() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for dir, lock := range d.held {
+		if lock.Renew() != nil {
+			return errDirInUse(dir)
+		}
+	}
+	return nil
+}
+
+// KeepLock replaces a lock file that is gone, until the loops have ended.
+func (s *Store) KeepLock() {
+	var last error
+	for s.StandBy(renewLockEvery, clock.RestMost) {
+		err := s.dirs.renew()
+		if err != nil && last == nil {
+			s.Log.Warning("WARNING: %s was removed, and now %v", vfs.LockFileName, err)
+		}
+		last = err
+	}
 }
 
 func errDirInUse(dir string) error {

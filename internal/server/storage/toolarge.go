@@ -27,8 +27,9 @@ func (l *load) explainTooLarge(full *process.FullError) error {
 		if err != nil {
 			return errors.Join(full, err)
 		}
+		limit := process.LimitFor(keyBytes, l.config.AppendOnly, process.HasFilesInMemory(process.OS{}, l.config))
 		return fmt.Errorf("%w: they take about %d MB. Raise the limit to %d MB or more. The files in %s are unchanged",
-			full, keyBytes>>20+1, process.LimitFor(keyBytes, l.config.AppendOnly)>>20+1, l.config.Dir)
+			full, keyBytes>>20+1, limit>>20+1, l.config.Dir)
 	}
 	return fmt.Errorf("%w, and neither does a sample of them. Raise the limit. The files in %s are unchanged", full, l.config.Dir)
 }

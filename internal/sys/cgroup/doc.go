@@ -4,7 +4,8 @@
 // Groups nest: the lowest limit of the process's group and the groups around it applies.
 //
 // The processor limit is a quota of time per period. A process that spreads over more processors than that uses up the quota
-// early and is stopped for the rest of each period. The kernel kills a process that exceeds the memory limit.
+// early and is stopped for the rest of each period. The kernel kills a process that exceeds the memory limit, and
+// all but stops one that exceeds memory.high, so the lower of the two is the limit.
 //
 // There are two versions of control groups, and a machine may use both:
 //
@@ -13,7 +14,7 @@
 //	a group's folder     .../cpu,cpuacct/a/b                  .../a/b
 //	the limits           cpu.cfs_quota_us (-1: none)          cpu.max: "max 100000", "50000 100000"
 //	                     and cpu.cfs_period_us
-//	                     memory.limit_in_bytes                memory.max: "max", "67108864"
+//	                     memory.limit_in_bytes                memory.max and memory.high: "max", "67108864"
 //
 // /proc/self/mountinfo lists the groups' folders and the top group in each. In a container, that is often the container's own
 // group.

@@ -36,9 +36,12 @@ func (h Headroom) SpareBytes() int64 {
 // ReadHeadroom returns the least headroom of the process's group and the groups around it. root is
 // the root of the file system. A usage that can't be read counts as 0.
 func ReadHeadroom(root fs.FS) (tightest Headroom) {
-	reader := func(limitFile, usageFile string, caches ...string) limit {
+	reader := func(limitFiles []string, usageFile string, caches ...string) limit {
 		return func(root fs.FS, folder string) float64 {
-			own, stat := bytesOf(read(root, folder+"/"+limitFile)), read(root, folder+"/memory.stat")
+			own, stat := math.Inf(1), read(root, folder+"/memory.stat")
+			for _, file := range limitFiles {
+				own = min(own, bytesOf(read(root, folder+"/"+file)))
+			}
 			allowed := min(own, bytesOf(statField(stat, inheritedLimit)))
 			if math.IsInf(allowed, 1) {
 				return allowed
@@ -57,8 +60,8 @@ func ReadHeadroom(root fs.FS) (tightest Headroom) {
 	}
 	// Unlike "file" and "cache", these figures leave out tmpfs, which the kernel cannot drop.
 	least(root, "memory",
-		reader("memory.limit_in_bytes", "memory.usage_in_bytes", "total_active_file", "total_inactive_file"),
-		reader("memory.max", "memory.current", "active_file", "inactive_file", "slab_reclaimable"))
+		reader([]string{"memory.limit_in_bytes"}, "memory.usage_in_bytes", "total_active_file", "total_inactive_file"),
+		reader(limitFiles2, "memory.current", "active_file", "inactive_file", "slab_reclaimable"))
 	return tightest
 }
 

@@ -15,6 +15,7 @@ func TestReadHeadroom(t *testing.T) {
 	}{
 		"no limit":      {files{"pod/c/memory.max": "max", "pod/c/memory.current": "5"}, Headroom{}},
 		"only a limit":  {files{"pod/c/memory.max": "1000"}, Headroom{1000, 1000, true}},
+		"memory.high":   {files{"pod/c/memory.max": "1000", "pod/c/memory.high": "800", "pod/c/memory.current": "300"}, Headroom{800, 500, true}},
 		"alone":         {files{"pod/c/memory.max": "1000", "pod/c/memory.current": "300", "pod/c/cgroup.procs": "1\n"}, Headroom{1000, 700, false}},
 		"with a server": {files{"pod/c/memory.max": "1000", "pod/c/memory.current": "300", "pod/c/cgroup.procs": "1\n9\n"}, Headroom{1000, 700, true}},
 		"caches are free, but not tmpfs": {files{"pod/c/memory.max": "1000", "pod/c/memory.current": "1000",

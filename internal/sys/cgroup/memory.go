@@ -37,9 +37,11 @@ func MemoryLimitReader() func() MemoryLimit {
 func memoryLimitReader(root fs.FS) func() MemoryLimit {
 	var mu sync.Mutex
 	limits := make(map[string]float64) // by file
-	note := func(file string) limit {
+	note := func(files ...string) limit {
 		return func(_ fs.FS, folder string) float64 {
-			limits[folder+"/"+file] = math.Inf(1)
+			for _, file := range files {
+				limits[folder+"/"+file] = math.Inf(1)
+			}
 			return 0
 		}
 	}
@@ -48,7 +50,7 @@ func memoryLimitReader(root fs.FS) func() MemoryLimit {
 		ownStat = cmp.Or(ownStat, folder+"/memory.stat")
 		limits[ownStat] = math.Inf(1)
 		return note("memory.limit_in_bytes")(root, folder)
-	}, note("memory.max"))
+	}, note(limitFiles2...))
 	machine := machineMemory(root)
 	return func() MemoryLimit {
 		mu.Lock()
@@ -70,6 +72,9 @@ func memoryLimitReader(root fs.FS) func() MemoryLimit {
 		return MemoryLimit{Bytes: int64(lowest), OfGroup: lowest < machine}
 	}
 }
+
+// limitFiles2 have a group's limits in version 2. Beyond memory.high the kernel does not kill, but it all but stops the process.
+var limitFiles2 = []string{"memory.max", "memory.high"}
 
 // inheritedLimit is the field of memory.stat with the lowest limit of a group and all its parents, such as
 // that of an ECS task. Only version 1 has it.

@@ -22,6 +22,12 @@ func TestMemoryBytes(t *testing.T) {
 		{"no groups", machine, "", "", nil, 16 << 20},
 		{"no limit", machine, "0::/a\n", mount2, map[string]string{"sys/fs/cgroup/a/memory.max": "max\n"}, 16 << 20},
 		{"a limit", machine, "0::/a\n", mount2, map[string]string{"sys/fs/cgroup/a/memory.max": "1048576\n"}, 1 << 20},
+		{"memory.high", machine, "0::/a\n", mount2, map[string]string{
+			"sys/fs/cgroup/a/memory.max": "max", "sys/fs/cgroup/a/memory.high": "1048576"}, 1 << 20},
+		{"a slice's memory.high", machine, "0::/a/b\n", mount2, map[string]string{
+			"sys/fs/cgroup/a/b/memory.max": "2097152", "sys/fs/cgroup/a/memory.high": "1048576"}, 1 << 20},
+		{"memory.high above memory.max", machine, "0::/a\n", mount2, map[string]string{
+			"sys/fs/cgroup/a/memory.max": "1048576", "sys/fs/cgroup/a/memory.high": "2097152"}, 1 << 20},
 		{"more than the machine has", machine, "0::/a\n", mount2, map[string]string{"sys/fs/cgroup/a/memory.max": "67108864\n"}, 16 << 20},
 		{"the pod's limit", machine, "0::/pod/c\n", mount2, map[string]string{
 			"sys/fs/cgroup/pod/c/memory.max": "2097152", "sys/fs/cgroup/pod/memory.max": "1048576"}, 1 << 20},

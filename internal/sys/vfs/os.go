@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"runtime"
+	"syscall"
 )
 
 // OS is the operating system's file system.
@@ -169,5 +170,19 @@ func (OS) SyncDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(file.Sync(), file.Close())
+	return errors.Join(syncFolder(file), file.Close())
+}
+
+// syncFolder succeeds on a file system that has no such call: its names are as safe as they can be.
+func syncFolder(folder *os.File) error {
+	if err := folder.Sync(); !IsUnsupported(err) {
+		return err
+	}
+	return nil
+}
+
+// IsUnsupported reports whether a lock, or the sync of a folder, has failed because the file system has
+// no such thing. Network file systems and FUSE say so in several ways.
+func IsUnsupported(err error) bool {
+	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EBADF) || errors.Is(err, syscall.ENOLCK)
 }

@@ -30,7 +30,7 @@ type FS interface {
 	// List returns the names of a folder's entries, without their path, in order.
 	List(dir string) ([]string, error)
 	// Lock locks a folder for the caller until Close; ErrLocked if another process already has. It binds only programs that
-	// ask.
+	// ask, and only on this machine: see ClaimDir.
 	Lock(dir string) (io.Closer, error)
 	// SyncDir waits until the names in a folder are on disk.
 	SyncDir(dir string) error
@@ -55,7 +55,7 @@ type File interface {
 	Status() (size int64, named bool, err error)
 }
 
-// Room returns how large a new file in the folder could become, or 0 if fsys cannot tell.
+// Room returns how large a new file in the folder could become, or 0 if fsys cannot tell. A full disk has 1.
 func Room(fsys FS, dir string) int64 {
 	if measured, ok := fsys.(interface{ Room(dir string) int64 }); ok {
 		return measured.Room(dir)
