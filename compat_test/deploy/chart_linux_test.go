@@ -154,12 +154,12 @@ func TestChartRefusesValues(t *testing.T) {
 		"enabled=false":         "condition: cellserver.enabled",
 		"tls.enabled=true":      "tls.existingSecret",
 		"tls.existingSecret=a":  "only with tls.enabled",
-		"memory=8Gi":            "needs storage=73Gi",
+		"memory=8Gi":            "needs storage=49Gi",
 
-		"resources.limits.memory=1.5G":                "needs storage=13Gi",
+		"resources.limits.memory=1.5G":                "needs storage=9Gi",
 		"masters=2,service.port=7000":                 "service.port is for the Service cellserver-standalone",
-		"storage=2431Mi":                              "needs storage=3Gi",
-		"storage=2432Mi":                              "<nil>",
+		"storage=1599Mi":                              "needs storage=2Gi",
+		"storage=1600Mi":                              "<nil>",
 		"memory=8Gi,existingSecret=own":               "<nil>", // it may be a release that Argo CD has installed
 		"memory=8Gi,checkStorage=false":               "<nil>",
 		"masters=2,standalone.enabled=true":           "standalone.enabled=false",

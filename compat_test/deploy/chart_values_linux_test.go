@@ -219,7 +219,7 @@ func TestSubchartInNewNamespace(t *testing.T) {
 		renderRelease(t, "shop", parent, append(install, values)...).find("StatefulSet", "shop-cellserver")
 	}
 	_, err := runHelm(t, append([]string{"template", "shop", parent, "--set=cellserver.memory=8Gi"}, install...)...)
-	if !strings.Contains(fmt.Sprint(err), "needs storage=73Gi") {
+	if !strings.Contains(fmt.Sprint(err), "needs storage=49Gi") {
 		t.Errorf("with too small a volume: %v", err)
 	}
 }

@@ -32,22 +32,21 @@ func numbersIn(t *testing.T, text, pattern string) (numbers []int) {
 }
 
 // diskMiB returns the size of the disk that the manual gives a server with the AOF.
-func diskMiB(t *testing.T, maxMemoryMiB, rewriteMinMiB int) int {
+func diskMiB(t *testing.T, maxMemoryMiB int) int {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/operate/persistence.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	factors := numbersIn(t, string(page), "(\\d+) × `maxmemory` \\+ (\\d+) × `auto-aof-rewrite-min-size`")
-	return factors[0]*maxMemoryMiB + factors[1]*rewriteMinMiB
+	factors := numbersIn(t, string(page), "(\\d+) times the server's `used_memory`, plus (\\d+) MB")
+	return factors[0]*maxMemoryMiB + factors[1]
 }
 
 // TestVolumesFollowTheManual: the chart's volume holds what its pod can write.
 func TestVolumesFollowTheManual(t *testing.T) {
-	const defaultRewriteMinMiB = 64
 	values := deployed(t, "chart/values.yaml")
 	podMiB := numbersIn(t, values, `\nmemory: (\d+)Mi`)[0]
-	got, want := 1024*numbersIn(t, values, `\nstorage: (\d+)Gi`)[0], diskMiB(t, podMiB*3/4, defaultRewriteMinMiB)
+	got, want := 1024*numbersIn(t, values, `\nstorage: (\d+)Gi`)[0], diskMiB(t, podMiB*3/4)
 	if got < want {
 		t.Errorf("the volume has %d MiB, and needs %d", got, want)
 	}
@@ -71,8 +70,8 @@ func TestFullServerFitsItsDisk(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	benchmark := realredis.Tool(t, "redis-benchmark")
-	maxMemoryMiB, rewriteMinMiB := testenv.Size(8, 176), testenv.Size(4, 64)
-	dir, capMiB := t.TempDir(), diskMiB(t, maxMemoryMiB, rewriteMinMiB)
+	maxMemoryMiB := testenv.Size(8, 176)
+	dir, capMiB := t.TempDir(), diskMiB(t, maxMemoryMiB)
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%dm", capMiB)); err != nil {
 		t.Log("only the sizes of the files are checked, since no tmpfs can be mounted:", err)
 	} else {
@@ -83,8 +82,8 @@ func TestFullServerFitsItsDisk(t *testing.T) {
 		})
 	}
 	p := harness.Start(t, "--dir", dir, "--appendonly", "yes", "--shards", "1", "--save", "1 1", "--maxmemory-policy", "volatile-ttl",
-		"--maxmemory", fmt.Sprint(maxMemoryMiB, "mb"), "--auto-aof-rewrite-min-size", fmt.Sprint(rewriteMinMiB, "mb"))
-	const recordBytes = 90 // at least, so the calls append more than the disk holds
+		"--maxmemory", fmt.Sprint(maxMemoryMiB, "mb"))
+	const recordBytes = 40 // with the eviction that it causes, so the calls append about as much as the disk holds
 	flood := testenv.Command(benchmark, "-p", p.Address[len("127.0.0.1:"):], "-q", "-c", "20", "-P", "200", "-r", "1000000000",
 		"-n", fmt.Sprint(capMiB<<20/recordBytes), "CL.THROTTLE", "usr:__rand_int__", "15", "1", "3600")
 	flooded := make(chan error, 1)

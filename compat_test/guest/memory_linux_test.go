@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -37,6 +38,7 @@ func TestNeverKilled(t *testing.T) {
 		{"flood", floodAndRestartEach, []setup{cluster}, []int{256}},
 		{"resync", resyncIntoHalf, []setup{image}, []int{64}},
 		{"resize", resizeWhileRunning, []setup{image, single}, []int{256}},
+		{"tmpfs", floodOnTmpfs, []setup{image}, []int{64, 256}},
 	} {
 		for _, s := range row.setups {
 			for _, mib := range row.limits {
@@ -248,6 +250,27 @@ func resyncIntoHalf(t *testing.T, s setup, mib int) {
 	}
 	replica.resize(2 * mib)
 	replica.ready().waitFor("it has all keys", func() bool { return replica.keys() == master.keys() })
+}
+
+// floodOnTmpfs writes three times the container's memory to files that count against it, while snapshots
+// and rewrites overlap.
+func floodOnTmpfs(t *testing.T, s setup, mib int) {
+	const dir = "/tmp/in-memory"
+	check(t, os.Mkdir(dir, 0o755))
+	check(t, syscall.Mount("tmpfs", dir, "tmpfs", 0, ""))
+	c := startContainer(t, s, 0, mib, "--dir", dir, "--save", "1 1").ready()
+	const bytesOfFill = 2000 * 900 // at least
+	for range 3 * mib << 20 / bytesOfFill {
+		c.fill()
+	}
+	t.Logf("maxmemory is %d MiB, and the files take %d MiB after %d rewrites",
+		c.info("maxmemory")>>20, c.groupFigure("memory.stat", "shmem")>>20, c.info("aof_rewrites"))
+	keys := c.keys()
+	c.stop()
+	c.start()
+	if got := c.ready().keys(); got < keys*9/10 {
+		t.Errorf("%d of %d keys after a restart", got, keys)
+	}
 }
 
 func resizeWhileRunning(t *testing.T, s setup, mib int) {

@@ -163,7 +163,7 @@ func testSingleThenTLS(s shell) {
 func testSubchartInNewNamespace(s shell) {
 	const install = `helm install shop "$PARENT" --create-namespace `
 	const user = "kubectl get pod shop-cellserver-0 -o jsonpath='{.spec.securityContext.runAsUser}'"
-	s.WantRefused(install+"--set cellserver.memory=8Gi", "needs storage=73Gi")
+	s.WantRefused(install+"--set cellserver.memory=8Gi", "needs storage=49Gi")
 	s.Run(install)
 	s.Want("kubectl get service shop -o jsonpath='{.spec.ports[*].port}'", "80")
 	s.Want("kubectl get networkpolicy"+names, "")

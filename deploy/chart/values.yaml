@@ -78,7 +78,7 @@ podDisruptionBudget:
 # For each server. There is no limit on the CPU, which would only add pauses.
 cpu: 1
 memory: 256Mi # the keys and clients get about 70% of it
-storage: 4Gi # at least 9 times the memory plus 128Mi, and fixed after the installation
+storage: 4Gi # at least 6 times the memory plus 64Mi, and fixed after the installation
 storageClass: ""
 checkStorage: true # false accepts a smaller volume
 

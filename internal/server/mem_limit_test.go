@@ -96,6 +96,24 @@ func TestDefaultMaxMemoryFollowsTheLimit(t *testing.T) {
 	})
 }
 
+func TestDefaultMaxMemoryLeavesRoomForFiles(t *testing.T) {
+	inFakeTime(t, func(t *testing.T) {
+		s, container := newServerInContainer(t, 128<<20, withoutAOF(nil))
+		container.tmpfs.Store(s.config().Dir)
+		serveLoaded(t, s)
+		const besideFiles = 96 << 20 / 9
+		c := dial(t, s)
+		for _, step := range []struct {
+			name, value string
+			want        int64
+		}{{"save", "3600 1", besideFiles}, {"save", "", 128 << 20 / 100 * 75}, {"maxmemory", "50mb", 50 << 20}, {"save", "3600 1", 50 << 20}} {
+			c.do("CONFIG", "SET", step.name, step.value)
+			time.Sleep(restingLimitEvery + time.Second)
+			c.expect("CONFIG GET maxmemory", fmt.Sprintf(`["maxmemory" "%d"]`, step.want))
+		}
+	})
+}
+
 // holdNewKeys makes the container hold what all tables take from now on. No other test may run in
 // the process.
 func (f *fakeContainer) holdNewKeys() {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cellserver/cellserver/internal/config"
 	"github.com/cellserver/cellserver/internal/replication"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 	"github.com/cellserver/cellserver/internal/testutil/realredis"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 	"github.com/cellserver/cellserver/persistence"
@@ -500,7 +501,7 @@ func TestOldReplicas(t *testing.T) {
 				eventually(t, "it is online", func() bool { return s.replicas.good(s.clock.Now(), patience) == 1 })
 				c.run("DEL k1")
 				f.expect("[SELECT 0]", "[DEL k1]")
-				if left, err := os.ReadDir(s.config().Dir); err != nil || len(left) > 0 {
+				if left, err := os.ReadDir(s.config().Dir); err != nil || len(left) != 1 || left[0].Name() != vfs.LockFileName {
 					t.Errorf("files are left: %v, %v", left, err)
 				}
 			})

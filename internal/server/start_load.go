@@ -51,6 +51,7 @@ func (s *Server) bringUp() error {
 	s.keepers.Go(func() { process.WatchQuota(s.log, len(s.loops), s.standBy) })
 	s.keepers.Go(s.store.Snapshots.ByPoints)
 	s.keepers.Go(s.store.KeepLog)
+	s.keepers.Go(s.store.KeepLock)
 	s.keepers.Go(s.keepStream)
 	s.keepers.Go(s.watchClock)
 	s.keepers.Go(s.keepCheckingDurability)

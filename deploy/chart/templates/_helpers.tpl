@@ -86,7 +86,7 @@ some versions of Helm drop that before a template sees it.
 {{/* A warning if the volume is smaller than docs/operate/persistence.md asks for, with maxmemory at 75%. */}}
 {{- define "cellserver.storageWarning" -}}
 {{- $memory := (include "cellserver.resources" (list .Values.cpu .Values.memory .Values.resources) | fromJson).limits.memory }}
-{{- $needed := include "cellserver.bytes" $memory | mul 9 | add 0x8000000 }}
+{{- $needed := include "cellserver.bytes" $memory | mul 6 | add 0x4000000 }}
 {{- if and (include "cellserver.isOn" .Values.checkStorage) (lt (include "cellserver.bytes" .Values.storage | int64) $needed) -}}
 With {{ include "cellserver.text" $memory }} of memory, a server can fill its volume of {{ .Values.storage }}: it needs storage={{ divf $needed 0x40000000 | ceil }}Gi.
 {{- end }}

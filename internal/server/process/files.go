@@ -24,14 +24,15 @@ type DiskOptions struct {
 // BoundDisk returns the disk with a Room that respects the memory limit. Only the real disk can be in memory.
 func BoundDisk(disk vfs.FS, options DiskOptions) vfs.FS {
 	if system, ok := disk.(vfs.OS); ok {
-		return &boundDisk{OS: system, options: options}
+		return &boundDisk{OS: system, options: options, volumeBytes: vfs.InMemory}
 	}
 	return disk
 }
 
 type boundDisk struct {
 	vfs.OS
-	options DiskOptions
+	options     DiskOptions
+	volumeBytes func(dir string) (int64, bool) // vfs.InMemory, unless a test replaces it
 
 	mu        sync.Mutex
 	countedAt time.Time
@@ -59,7 +60,7 @@ func (d *boundDisk) Room(dir string) int64 {
 func (d *boundDisk) fileBytes(c *config.Config) int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	usedBytes, _ := vfs.InMemory(c.Dir)
+	usedBytes, _ := d.volumeBytes(c.Dir)
 	if time.Since(d.countedAt) >= countEvery {
 		d.countedAt, d.otherBytes = time.Now(), usedBytes-bytesIn(c.Dir)-bytesIn(c.Path(c.AppendDirname))
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/config"
-	"github.com/cellserver/cellserver/internal/server/clock"
 	"github.com/cellserver/cellserver/internal/sys/vfs"
 )
 
@@ -15,8 +14,8 @@ import (
 // locked for as long as it runs. One that saves nothing locks it only while it takes a snapshot on request.
 // The lock reaches other machines too, and covers the AOF's folder and a cluster's files.
 
-// renewLockEvery is how soon a busy server replaces a lock file that somebody has removed.
-const renewLockEvery = time.Second
+// A server replaces a lock file that somebody has removed so soon, while it has work and while it rests.
+const renewLockEvery, restingRenewLockEvery = time.Second, 10 * time.Second
 
 // dirLocks lets several parts of one server share the lock on a directory.
 type dirLocks struct {
@@ -74,10 +73,10 @@ func (d *dirLocks) renew() error {
 // KeepLock replaces a lock file that is gone, until the loops have ended.
 func (s *Store) KeepLock() {
 	var last error
-	for s.StandBy(renewLockEvery, clock.RestMost) {
+	for s.StandBy(renewLockEvery, restingRenewLockEvery) {
 		err := s.dirs.renew()
 		if err != nil && last == nil {
-			s.Log.Warning("WARNING: %s was removed, and now %v", vfs.LockFileName, err)
+			s.Log.Warning("WARNING: this server has lost its lock on %s, and %v", vfs.LockFileName, err)
 		}
 		last = err
 	}

@@ -175,14 +175,13 @@ func (OS) SyncDir(dir string) error {
 
 // syncFolder succeeds on a file system that has no such call: its names are as safe as they can be.
 func syncFolder(folder *os.File) error {
-	if err := folder.Sync(); !IsUnsupported(err) {
+	if err := folder.Sync(); !isUnsupported(err) {
 		return err
 	}
 	return nil
 }
 
-// IsUnsupported reports whether a lock, or the sync of a folder, has failed because the file system has
-// no such thing. Network file systems and FUSE say so in several ways.
-func IsUnsupported(err error) bool {
-	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EBADF) || errors.Is(err, syscall.ENOLCK)
+// isUnsupported knows the ways in which network file systems and FUSE say that they cannot sync a folder.
+func isUnsupported(err error) bool {
+	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EBADF)
 }
