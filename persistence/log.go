@@ -36,7 +36,6 @@ type Log struct {
 	clock  atomic.Int64  // the latest time passed in, Unix ns
 	always atomic.Bool   // the policy is Always
 
-	unlisted      []string    // see Unlisted
 	writesThrough func() bool // see WriteThroughWhen
 
 	logLocks // mu guards all that follows
@@ -441,9 +440,6 @@ func (l *Log) Close() error {
 	}
 	return err
 }
-
-// Unlisted returns the names of existing files that look like a log whose manifest is missing. They are left alone.
-func (l *Log) Unlisted() []string { return l.unlisted }
 
 // Folder returns the path of the folder that has the log's files.
 func (l *Log) Folder() string { return l.place.folder() }

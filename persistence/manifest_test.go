@@ -134,11 +134,11 @@ func TestLostManifest(t *testing.T) {
 	names := []string{"appendonly.aof.1.base.rdb", "appendonly.aof.1.incr.aof"}
 	before := s.file(names[0]) + s.file(names[1])
 	must(t, s.disk.Remove(s.place.manifestPath()))
+	if err := CheckManifest(s.place); !errors.Is(err, ErrLostManifest) {
+		t.Errorf("got %v, want a lost manifest", err)
+	}
 
 	s = openShop(t, s.place, Settings{Policy: Always})
-	if got := s.log.Unlisted(); !slices.Equal(got, names) {
-		t.Errorf("unlisted: %q", got)
-	}
 	s.set(0, "new", later)
 	must(t, s.pass())
 	must(t, s.rewrite())

@@ -146,5 +146,6 @@ func (d *disk) listBase(written *newBase) error {
 		return err
 	}
 	d.manifest = next
+	d.place.markFinished()
 	return nil
 }

@@ -15,7 +15,7 @@ func OpenLog(place Place, settings Settings, found *Loaded, nowNanos int64) (*Lo
 	}
 	switch {
 	case found == nil || found.manifest == nil:
-		l.unlisted, err = l.disk.begin()
+		err = l.disk.begin()
 	case found.wantsBase:
 		l.disk.take(found)
 		l.disk.waiting = true
@@ -61,7 +61,7 @@ func (d *disk) openLate() error {
 	if err := d.claim(); err != nil {
 		return err
 	}
-	if _, err := d.begin(); err != nil {
+	if err := d.begin(); err != nil {
 		err = errors.Join(err, d.unlock()) // the next prepare may need the lock
 		d.lock = nil
 		return err
@@ -71,27 +71,20 @@ func (d *disk) openLate() error {
 }
 
 // begin makes the disk wait for the first rewrite. It overwrites nothing: a log that was turned off remains valid until the
-// rewrite has replaced it, and files without a manifest, whose names it returns, may be all that is left of an older log.
-func (d *disk) begin() (unlisted []string, err error) {
+// rewrite has replaced it, and files without a manifest may be all that is left of an older log.
+func (d *disk) begin() (err error) {
 	d.waiting = true
 	d.manifest, err = readManifest(d.place.FS, d.place.manifestPath())
 	if !errors.Is(err, fs.ErrNotExist) {
 		d.baseSeq, d.incrSeq = d.manifest.lastSeqs()
-		return nil, err
+		return err
 	}
 	names, err := d.place.FS.List(d.place.folder())
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for _, name := range names {
-		base, isBase := d.place.seqOf(name, baseSuffix)
-		incr, isIncr := d.place.seqOf(name, incrSuffix)
-		if isBase || isIncr {
-			unlisted = append(unlisted, name)
-			d.baseSeq, d.incrSeq = max(d.baseSeq, base), max(d.incrSeq, incr)
-		}
-	}
-	return unlisted, nil
+	d.baseSeq, d.incrSeq = d.place.lastSeqsOf(names)
+	return d.place.markUnfinished()
 }
 
 // take makes the loaded files the disk's.
@@ -99,6 +92,7 @@ func (d *disk) take(found *Loaded) {
 	d.manifest = *found.manifest
 	d.baseSeq, d.incrSeq = d.manifest.lastSeqs()
 	d.baseBytes = found.baseBytes
+	d.place.markFinished() // a crash may have come right after the first manifest
 }
 
 // resume cuts off torn tails and opens the last increment.

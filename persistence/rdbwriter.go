@@ -94,7 +94,7 @@ func NewRDBWriter(out io.Writer, header RDBHeader) *RDBWriter {
 		}
 	}
 	if header.AOF.Relation != "" {
-		w.aux(auxAOF, header.AOF.text())
+		w.aux(auxAOF, header.AOF.String())
 	}
 	if !header.Revision.IsZero() {
 		w.aux(auxRevision, header.Revision.String())

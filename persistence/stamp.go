@@ -46,37 +46,65 @@ const (
 	aofMarkBytes  = 64 // enough for a relation and two numbers
 )
 
-func (m AOFMark) text() string {
+// String returns the text that files store.
+func (m AOFMark) String() string {
+	if m.Relation == "" {
+		return ""
+	}
 	return fmt.Sprintf(aofMarkFormat, m.Relation, m.Stamp.ClockNanos, m.Stamp.Bytes)
+}
+
+// ParseAOFMark returns the zero value for a text that is no mark.
+func ParseAOFMark(text string) (m AOFMark) {
+	if _, err := fmt.Sscanf(text, aofMarkFormat, &m.Relation, &m.Stamp.ClockNanos, &m.Stamp.Bytes); err != nil {
+		return AOFMark{}
+	}
+	return m
 }
 
 // auxAOFMark reads the field's value, and ignores one that makes no sense.
 func (r *rdbReader) auxAOFMark() error {
 	value, _, err := r.in.string(aofMarkBytes)
-	if err != nil {
-		return err
-	}
-	var m AOFMark
-	if _, err := fmt.Sscanf(string(value), aofMarkFormat, &m.Relation, &m.Stamp.ClockNanos, &m.Stamp.Bytes); err == nil {
-		r.mark = m
-	}
-	return nil
+	r.mark = ParseAOFMark(string(value))
+	return err
 }
 
-// PeekSnapshot returns the latest time at which an RDB file can have been begun, and its mark. If
-// there is no file, the error is fs.ErrNotExist.
-func PeekSnapshot(fsys vfs.FS, path string) (clockNanos int64, mark AOFMark, err error) {
-	file, err := fsys.Open(path)
+// RDBFacts is what an RDB file says of itself before its first entry.
+type RDBFacts struct {
+	ClockNanos   int64 // the latest time at which it can have been begun
+	Bytes        int64
+	ByCellserver bool
+	Origin       Origin
+	Mark         AOFMark
+}
+
+// PeekSnapshot reads the beginning of an RDB file. If there is no file, the error is fs.ErrNotExist.
+func PeekSnapshot(fsys vfs.FS, path string) (RDBFacts, error) {
+	file, size, err := openSized(fsys, path)
 	if err != nil {
-		return 0, mark, err
+		return RDBFacts{}, err
 	}
 	defer file.Close()
 	r, err := readMetadata(file)
-	clockNanos = r.found.ClockNanos
-	if !r.found.ours {
-		clockNanos += nanosPerSecond - 1 // Redis rounds down to seconds
+	if err != nil {
+		return RDBFacts{}, err
 	}
-	return clockNanos, r.mark, err
+	facts := RDBFacts{ClockNanos: r.found.ClockNanos, Bytes: size, ByCellserver: r.found.ours, Origin: r.found.Origin, Mark: r.mark}
+	if !facts.ByCellserver {
+		facts.ClockNanos += nanosPerSecond - 1 // Redis rounds down to seconds
+	}
+	return facts, nil
+}
+
+// PeekBase reads the beginning of an AOF's base. It returns the zero value if there is no base in the RDB
+// format.
+func PeekBase(place Place) RDBFacts {
+	m, err := readManifest(place.FS, place.manifestPath())
+	if err != nil || m.base == nil {
+		return RDBFacts{}
+	}
+	facts, _ := PeekSnapshot(place.FS, place.path(m.base.name)) // a load reports damage
+	return facts
 }
 
 // readMetadata reads the fields before the first entry of an RDB file.

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/cellserver/cellserver/internal/sys/vfs"
 )
@@ -16,6 +18,19 @@ const unloadedSuffix = ".unloaded"
 // snapshot then does not destroy it.
 func KeepSnapshot(fsys vfs.FS, path string) (name string, err error) {
 	return keep(fsys, path, unloadedSuffix)
+}
+
+// IsSnapshotKept reports whether KeepSnapshot has given that snapshot a second name.
+func IsSnapshotKept(fsys vfs.FS, path string, snapshot RDBFacts) bool {
+	dir := filepath.Dir(path)
+	names, _ := fsys.List(dir)
+	return slices.ContainsFunc(names, func(name string) bool {
+		if !strings.HasPrefix(name, filepath.Base(path)+unloadedSuffix) {
+			return false
+		}
+		kept, err := PeekSnapshot(fsys, filepath.Join(dir, name))
+		return err == nil && kept == snapshot
+	})
 }
 
 // SetAOFAside renames the manifest of an AOF, so that a new AOF leaves its files alone. It returns the

@@ -174,6 +174,11 @@ func TestWhatIsKept(t *testing.T) {
 		{"cellserver.conf", []string{root + "/cellserver.conf"}, spends, 1, 1},
 		{"durable.conf", []string{durable}, spends, 1, 1},
 		{"a stock redis.conf", []string{redisConf}, spends, 1, 0},
+		{"a stock redis.conf after a crash", nil, func(s *site) {
+			spendAndCrash(s)
+			s.arguments = []string{redisConf}
+			spends(s)
+		}, 2, 1},
 		{"a stock redis.conf with durable.conf", []string{redisConf, "--include", durable}, spends, 1, 1},
 		{"durable.conf, and the AOF is turned off", []string{durable}, func(s *site) {
 			s.start()
@@ -234,8 +239,14 @@ func TestWhatIsKept(t *testing.T) {
 				s.t.Errorf("a warning after a clean stop:\n%s", s.Stdout)
 			}
 			harness.WriteText(s.t, s.path("dump.rdb"), backup)
+			code, _, stderr := harness.ExitCode(s.t, "--port", fmt.Sprint(testenv.FreePort(s.t)), "--dir", s.dir)
+			if code != 1 || !strings.Contains(stderr, "cellserver restore") {
+				s.t.Errorf("the server exits with %d: %s", code, stderr)
+			}
+			if err := os.Remove(s.path("dump.rdb")); err != nil {
+				s.t.Fatal(err)
+			}
 			s.start()
-			s.Logs("dump.rdb was not loaded")
 		}, 2, 2},
 		{"a second server", nil, func(s *site) {
 			spends(s)

@@ -144,7 +144,7 @@ func TestLogIsForOneServer(t *testing.T) {
 	}
 }
 
-// TestTornLogIsToldOf in the server's log, as is one without a manifest.
+// TestTornLogIsToldOf in the server's log.
 func TestTornLogIsToldOf(t *testing.T) {
 	parallel(t)
 	s := startServer(t, withLog("always", nil))
@@ -163,13 +163,6 @@ func TestTornLogIsToldOf(t *testing.T) {
 	file.Close()
 	told := startWithLogFile(t, s)
 	if want := "appendonly.aof.1.incr.aof ends in the middle of a command: its last 10 bytes are cut off\n"; !strings.Contains(told, want) {
-		t.Errorf("%q is not in the log: %s", want, told)
-	}
-	if err := os.Remove(filepath.Join(folder, "appendonly.aof.manifest")); err != nil {
-		t.Fatal(err)
-	}
-	told = startWithLogFile(t, s)
-	if want := "log files that no manifest lists: appendonly.aof.1.base.rdb, appendonly.aof.1.incr.aof."; !strings.Contains(told, want) {
 		t.Errorf("%q is not in the log: %s", want, told)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -54,10 +53,9 @@ func (s *Store) openAOF(c *config.Config, found *persistence.Loaded) (aof *persi
 	if found != nil {
 		s.includedAOF.Store(aofFolder(c))
 	}
-	isSetAside := false
 	makeWay := func() (err error) {
 		if !s.includesAOF(c) {
-			isSetAside, err = s.setAOFAside(c)
+			err = s.setAOFAside(c)
 		}
 		if err == nil {
 			s.includedAOF.Store(aofFolder(c))
@@ -84,9 +82,6 @@ func (s *Store) openAOF(c *config.Config, found *persistence.Loaded) (aof *persi
 	}
 	if s.GuardsReplicas() {
 		aof.RecordOffset(s.Stream.Offset())
-	}
-	if !isSetAside {
-		s.tellOfUnlisted(aof)
 	}
 	return aof, nil
 }
@@ -224,14 +219,6 @@ func (s *Store) ApplyAppendOnly(next *config.Config) error {
 func (s *Store) HasCompleteAOF() bool {
 	aof := s.aof.Load()
 	return aof != nil && aof.Err() == nil && !aof.Stats().WaitingForBase
-}
-
-// tellOfUnlisted warns that a new log's folder contains files of another log, whose manifest may have been lost.
-func (s *Store) tellOfUnlisted(aof *persistence.Log) {
-	if names := aof.Unlisted(); len(names) > 0 {
-		s.Log.Warning("The folder %s contains log files that no manifest lists: %s. They are neither loaded nor changed. If the manifest was lost, stop the server, restore the manifest and start again.",
-			s.Config().AppendDirname, strings.Join(names, ", "))
-	}
 }
 
 // LogBufferBytes returns how much memory changes take that wait to be written to the log.

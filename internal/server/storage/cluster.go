@@ -13,16 +13,12 @@ import (
 
 // ClockOfFiles returns the last time in the files that Load will read, or 0.
 func (s *Store) ClockOfFiles(c *config.Config) int64 {
-	if s.orderOfFiles(c).loadsAOF(c) {
-		if stamp, err := persistence.PeekAOF(logPlace(c, s)); err == nil && persistence.IsClock(stamp.ClockNanos) {
-			return stamp.ClockNanos
-		}
+	files := s.peekFiles(c)
+	if files.order().loadsAOF(c) && persistence.IsClock(files.aof.ClockNanos) {
+		return files.aof.ClockNanos
 	}
-	nanos, _, err := persistence.PeekSnapshot(s.Disk, snapshotPath(c))
-	if err != nil || nanos < int64(clockStep) { // the load reports damage
-		return 0
-	}
-	return nanos - int64(clockStep) // which undoes the rounding of Redis's time
+	// The step undoes the rounding of Redis's time. The load reports damage.
+	return max(0, files.snapshot.ClockNanos-int64(clockStep))
 }
 
 // SavedRevision returns a revision that the next start would find, if it knows one.
@@ -35,7 +31,7 @@ func (s *Store) SavedRevision() (saved revision.Revision, known bool) {
 		return saved, !saved.IsZero() || s.Stream.Revision().IsZero()
 	case last != nil:
 		return *last, true
-	case s.includesAOF(s.Config()): // it has been turned off since the load
+	case s.includesAOF(s.Config()): // it is off, and the next start may load either file
 		return saved, true
 	}
 	s.Snapshots.mu.Lock()
@@ -45,11 +41,19 @@ func (s *Store) SavedRevision() (saved revision.Revision, known bool) {
 
 // adviseOnDamage gives the error of a load the advice for a node whose keys are on other nodes too.
 func (l *load) adviseOnDamage(err error) error {
-	if !errors.Is(err, persistence.ErrDamage) || !l.config.ClusterEnabled || !l.store.HasCopiesInCluster() {
+	refused, isRefusal := errors.AsType[*refusal](err)
+	if !isRefusal && !errors.Is(err, persistence.ErrDamage) {
+		return err
+	}
+	if !l.config.ClusterEnabled || !l.store.HasCopiesInCluster() {
 		return err
 	}
 	advice := fmt.Sprintf("Other nodes of the cluster have these keys. On this node only, move %s and %s aside, keep %s, and "+
 		"start it again: it then copies from the node that has the most", l.config.AppendDirname, l.config.DBFilename, l.config.ClusterConfigFile)
+	if isRefusal {
+		refused.remedy = advice
+		return refused
+	}
 	if damage, ok := errors.AsType[*persistence.DamageError](err); ok {
 		damage.Advice = advice
 		return damage

@@ -15,17 +15,23 @@
 //
 // # Choosing a file
 //
-// Each snapshot records how it relates to the AOF, so copying the files or changing their times makes
-// no difference. A snapshot that goes on from the AOF is always loaded. A later snapshot from a server
-// that had not loaded the AOF is loaded too, except under an explicit appendonly yes, and the start warns. Redis's
-// snapshots lack the record, and count as such unless the AOF is certain to be newer.
+// A server that saves anything loads the file that includes the other, and refuses to start if neither does
+// (choice.go). Each snapshot has a mark that says how it relates to the AOF (newest.go), and a receipt beside
+// the AOF says which snapshot belongs to it (receipt.go). So copying the directory or changing the times of
+// files makes no difference. An AOF without keys gives way to any snapshot.
+//
+// Earlier releases and Redis write no receipt, so a start goes by the mark if the receipt is missing or older
+// than the snapshot. Redis writes no mark either. Its AOF counts as newer if it has had each of the snapshot's
+// values (replay.go), and otherwise appendonly decides.
+//
+// Under appendonly no, a loaded AOF stays as it is, and later snapshots are marked as going on from it.
 //
 // A server that starts in a full or read-only directory goes on as after any fault of the disk. A node of a cluster
 // exits instead, and so does a server with an explicit appendonly yes that cannot open its AOF.
 //
-// A snapshot that was not loaded is kept by a hard link, and an AOF by renaming its manifest. If such a
-// name is taken, the next one gets a number. A newer file under another name than the configured one
-// only gets a warning, since it may be another server's.
+// Where a server goes on without a file that may have other keys, it keeps a snapshot by a hard link, and an
+// AOF by renaming its manifest (unloaded.go). A newer file under another name than the configured one only
+// gets a warning, since it may be another server's.
 //
 // A load reads a whole RDB file first and then stores its keys, which takes about as long again. The
 // progress in the log and in INFO persistence stands still meanwhile.

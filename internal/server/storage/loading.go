@@ -40,6 +40,7 @@ func (s *Store) firstBase(aof *persistence.Log) error {
 type load struct {
 	store   *Store
 	config  *config.Config // as it was at the beginning: CONFIG SET must not redirect the load halfway
+	files   files
 	order   fileOrder
 	data    *shard.Load
 	options persistence.LoadOptions
@@ -77,7 +78,9 @@ func newLoad(s *Store) *load {
 
 // run loads what is on disk, and returns the log to continue with.
 func (l *load) run() (*persistence.Log, error) {
-	l.order = l.store.orderOfFiles(l.config)
+	if err := l.choose(); err != nil {
+		return nil, err
+	}
 	if l.config.AcceptMachineClock {
 		found, _, err := l.read(persistence.Discard(l.data.KeepsString))
 		if err != nil {
@@ -95,11 +98,6 @@ func (l *load) run() (*persistence.Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	if fromLog { // before finish lets any key expire
-		if err := l.passOverSnapshot(); err != nil {
-			return nil, err
-		}
-	}
 	l.warnOfOtherDatabases()
 	l.store.Scripts.Prepare(found.Scripts, found.ByCellserver())()
 	l.finish(found)
@@ -110,7 +108,9 @@ func (l *load) run() (*persistence.Log, error) {
 	}
 	l.findOrigin(found, fromLog)
 	l.warnOfOtherNames(found.ClockNanos)
-	if !fromLog {
+	if fromLog {
+		l.passOverSnapshot()
+	} else {
 		l.passOverAOF()
 		l.resume(&found.Found)
 	}
@@ -120,6 +120,7 @@ func (l *load) run() (*persistence.Log, error) {
 	}
 	l.store.loading.isRead.Store(true)
 	if !l.config.AppendOnly {
+		l.confirmChoice()
 		return nil, nil
 	}
 	if !fromLog {
@@ -131,11 +132,11 @@ func (l *load) run() (*persistence.Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the append only file: %w", err)
 	}
+	l.confirmChoice() // a new AOF has its folder only now
 	return aof, nil
 }
 
-// read reads the log if it is on, exists and is not outdated, or else the last snapshot if there is one. Redis starts
-// with an empty keyspace if the log is on but does not exist, and so ignores an existing snapshot.
+// read reads the file that was chosen, if there is one.
 func (l *load) read(sink persistence.Sink) (found *persistence.Loaded, fromLog bool, err error) {
 	if l.order.loadsAOF(l.config) {
 		found, err = persistence.LoadLog(logPlace(l.config, l.store), l.options, sink)

@@ -198,7 +198,9 @@ func (p *Snapshots) write(changes uint64, use UsePiece) error {
 		// rules that out.
 		file.ReplaceHistory(serverid.NewID())
 	}
+	p.store.removeReceipt(config)
 	if err = file.Finish(); err == nil {
+		p.store.writeReceipt(config, header.AOF)
 		p.savedOffset.Store(header.Stream.Offset)
 		p.revision.Store(&header.Revision)
 		p.store.Log.Notice("DB saved on disk")

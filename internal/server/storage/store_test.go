@@ -86,17 +86,24 @@ func start(t *testing.T, disk *vfstest.Disk, lines ...string) *fixture {
 // load does what a server does after a start.
 func (f *fixture) load() {
 	f.t.Helper()
+	f.must(f.tryLoad())
+}
+
+func (f *fixture) tryLoad() error {
 	data, aof, err := f.Load()
-	f.must(err)
+	if err != nil {
+		return err
+	}
 	for _, i := range f.Shards.All() {
 		f.Shards.At(i).TakeOver(data)
 	}
 	f.Shards.Advance(f.Clock.Now())
 	if aof != nil {
 		f.AttachAOF(aof)
-		f.must(f.UseAOF(aof))
+		err = f.UseAOF(aof)
 	}
 	f.SetLoading(false)
+	return err
 }
 
 func (f *fixture) must(err error) {

@@ -1,13 +1,10 @@
 package storage
 
 import (
-	"bytes"
-	"errors"
 	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/cellserver/cellserver/internal/config"
@@ -22,101 +19,60 @@ func (l *load) passOverAOF() {
 	s, c := l.store, l.config
 	switch {
 	case l.order == noAOF:
-	case c.AppendOnly && l.order == snapshotAhead:
-		s.Log.Warning("%s was saved after the server had stopped writing the AOF, so it was loaded in place of the AOF", snapshotPath(c))
-	case c.AppendOnly:
-		s.Log.Warning("WARNING: %s has an AOF, which was not loaded, because %s is later. It may have data that this server lacks. "+
-			"docs/operate/persistence.md#a-file-that-was-not-loaded shows how to get that", aofFolder(c), c.DBFilename)
 	case l.order == filesAgree || l.order == snapshotAhead:
 		s.includedAOF.Store(aofFolder(c))
-	case !c.Given("appendonly"): // the AOF may be that of a running server
-		s.Log.Warning(`WARNING: %s has an AOF, which was not loaded, because save is "" and appendonly is not set. `+
+	case c.Saves():
+		s.Log.Warning("WARNING: %s has an AOF, which was not loaded, because %s is from a server that may not have used it. It may have "+
+			"data that this server lacks. See docs/operate/persistence.md#a-file-that-was-not-loaded", aofFolder(c), c.DBFilename)
+		if l.order == unmarked && !c.AppendOnly {
+			_ = s.setAOFAside(c) // or the next snapshot counts as forked from it, and a start with the AOF on is refused
+		}
+	default: // the AOF may be that of a running server
+		s.Log.Warning(`WARNING: %s has an AOF, which was not loaded, because save is "" and appendonly is not yes. `+
 			"If it has this server's data, restart with appendonly yes now", aofFolder(c))
-	default:
-		s.Log.Warning("WARNING: %s has an AOF, which was not loaded, because appendonly is no. It may have data that this server lacks. "+
-			"To use it, restart with appendonly yes now. If nobody needs it, remove that folder", aofFolder(c))
 	}
 }
 
 // setAOFAside keeps a new AOF from replacing one whose changes the server may lack.
-func (s *Store) setAOFAside(c *config.Config) (done bool, err error) {
+func (s *Store) setAOFAside(c *config.Config) error {
 	name, err := persistence.SetAOFAside(logPlace(c, s))
 	if name != "" {
 		s.Log.Warning("The AOF that was not loaded stays in %s, with the manifest %s.manifest. "+
 			"If nobody needs it, remove that manifest and the files that it lists", aofFolder(c), name)
 	}
-	return name != "", err
+	return err
 }
 
 // passOverSnapshot is for a start that has loaded the AOF.
-func (l *load) passOverSnapshot() error {
+func (l *load) passOverSnapshot() {
 	s, file := l.store, snapshotPath(l.config)
-	if l.order == aofAhead { // nothing tells the server's own last snapshot from a backup that was copied here
-		s.Log.Warning("%s was not loaded, because the AOF is newer, as is usual after a crash. If you meant to restore that snapshot, "+
-			"see docs/operate/backup.md#restoring", file)
+	s.includedAOF.Store(aofFolder(l.config))
+	switch l.order {
+	case aofAhead:
+		s.Log.Notice("%s was not loaded, because the AOF is newer", file)
+	case unmarked:
+		s.Log.Warning("WARNING: %s was not loaded, because appendonly is yes. It differs from the AOF, and may be newer", file)
+		if name, err := persistence.KeepSnapshot(s.Disk, file); err != nil {
+			s.Log.Warning("Copy that file now, because the next snapshot replaces it, and the server could not keep it: %v", err)
+		} else {
+			s.Log.Warning("It is kept as %s. To write its keys over those of the AOF, give that file to 'cellserver restore'", name)
+		}
 	}
-	if !l.order.isUnclear() || !l.snapshotDiffers() {
-		return nil
-	}
-	if err := s.Closing(); err != nil { // the comparison was abandoned
-		return err
-	}
-	s.Log.Warning("WARNING: %s was not loaded, because appendonly is yes. It differs from the AOF, and may be newer", file)
-	if name, err := persistence.KeepSnapshot(s.Disk, file); err != nil {
-		s.Log.Warning("Copy that file now, because the next snapshot replaces it, and the server could not keep it: %v", err)
-	} else {
-		s.Log.Warning("It is kept as %s. To write its keys over those of the AOF, give that file to 'cellserver restore'", name)
-	}
-	return nil
-}
-
-// snapshotDiffers compares the snapshot with the loaded keys. Without a mark, only that tells the last
-// snapshot of a server with an AOF from that of a later server without one.
-func (l *load) snapshotDiffers() bool {
-	options := l.options
-	options.Shadow = nil
-	sink := &comparison{Sink: persistence.Discard(l.data.KeepsString), loaded: l.data}
-	if _, err := persistence.LoadSnapshot(l.store.Disk, snapshotPath(l.config), options, sink); err != nil {
-		return !errors.Is(err, fs.ErrNotExist)
-	}
-	return sink.differs || sink.keys < l.keys()
-}
-
-// A comparison is a sink that looks up each entry among the loaded keys.
-type comparison struct {
-	persistence.Sink
-	loaded  persistence.Sink
-	keys    int
-	differs bool
-}
-
-func (c *comparison) Store(db int, key []byte, tatNanos int64) {
-	var digits [20]byte
-	got, _, _ := c.loaded.LookupString(db, key)
-	c.keys++
-	c.differs = c.differs || !bytes.Equal(got, strconv.AppendInt(digits[:0], tatNanos, 10))
-}
-
-func (c *comparison) StoreString(db int, key, value []byte, expiryMillis int64) {
-	got, gotExpiry, found := c.loaded.LookupString(db, key)
-	c.keys++
-	c.differs = c.differs || !found || !bytes.Equal(got, value) || gotExpiry != expiryMillis
 }
 
 // warnOfOtherNames names the newest snapshot or AOF in dir that the configuration does not name, if it
 // is newer than those that it does. It may be another server's, so it is neither loaded nor changed.
 func (l *load) warnOfOtherNames(loadedNanos int64) {
 	s, c := l.store, l.config
-	newestNanos, _, _ := persistence.PeekSnapshot(s.Disk, snapshotPath(c))
-	newestNanos = max(newestNanos, loadedNanos)
-	if l.order.isUnclear() {
+	newestNanos := max(l.files.snapshot.ClockNanos, loadedNanos)
+	if l.order == unmarked {
 		newestNanos = loadedNanos // the snapshot may belong to an AOF of another name
 	}
 	var newest, settings string
 	for _, name := range regularFiles(c.Dir, "*.rdb") {
-		nanos, _, err := persistence.PeekSnapshot(s.Disk, filepath.Join(c.Dir, name))
-		if err == nil && nanos > newestNanos && name != c.DBFilename {
-			newestNanos, newest, settings = nanos, name, "dbfilename"
+		other, err := persistence.PeekSnapshot(s.Disk, filepath.Join(c.Dir, name))
+		if err == nil && other.ClockNanos > newestNanos && name != c.DBFilename {
+			newestNanos, newest, settings = other.ClockNanos, name, "dbfilename"
 		}
 	}
 	for _, name := range regularFiles(c.Dir, "*/*.manifest") {
