@@ -35,8 +35,8 @@ func prepare(t *testing.T, disk *vfstest.Disk, setting string, lines ...string) 
 	return f
 }
 
-// play runs a store on the disk. The first word is its setting, and the others are actions. Only "save"
-// takes a snapshot, so a run without it ends as by kill -9.
+// play runs a store on the disk. The first word is its setting, and the others are actions. A run
+// without "stop" ends as by kill -9.
 func play(t *testing.T, disk *vfstest.Disk, run string, lines ...string) *fixture {
 	t.Helper()
 	words := strings.Fields(run)
@@ -45,9 +45,17 @@ func play(t *testing.T, disk *vfstest.Disk, run string, lines ...string) *fixtur
 	for _, word := range words[1:] {
 		f.must(f.act(word))
 	}
-	f.must(f.CloseLog())
+	f.kill()
 	time.Sleep(time.Second)
 	return f
+}
+
+// kill gives up the AOF's lock, without the rewrite that a stop makes.
+func (f *fixture) kill() {
+	f.logCloses.Wait()
+	if aof := f.AOF(); aof != nil {
+		_ = aof.Close()
+	}
 }
 
 func (f *fixture) act(word string) (err error) {
@@ -55,6 +63,8 @@ func (f *fixture) act(word string) (err error) {
 	switch word {
 	case "save":
 		err = f.Snapshots.AtOnce()
+	case "stop":
+		return errors.Join(f.CloseLog(), f.Snapshots.AtEnd())
 	case "save-old": // as 1.1.0 does
 		err = f.saveAs("dump.rdb", f.markOfAOF(f.Config()))
 	case "save-unmarked": // as 0.6.0 does
@@ -63,7 +73,7 @@ func (f *fixture) act(word string) (err error) {
 	case "download": // as redis-cli --rdb does
 		err = f.saveAs("backup", persistence.AOFMark{})
 	case "rewrite":
-		err = f.rewriteAtOnce(f.AOF())
+		err = f.rewriteNow(f.AOF())
 	case "on", "off":
 		f.Config().AppendOnly = word == "on"
 		err = f.ApplyAppendOnly(f.Config())
@@ -174,6 +184,13 @@ func TestStartChoosesItsFile(t *testing.T) {
 		"yes a off b save on c":      "abc",
 		"yes a save, nothing b save": "ab",
 		"yes a, nothing b on c":      "bc",
+
+		"unset a stop":                "a",
+		"unset a stop, unset b":       "ab",
+		"unset a stop, no b stop":     "ab",
+		"unset a save b, no c stop":   "abc",
+		"yes a off b save stop":       "ab",
+		"yes a off b stop, no c save": "abc",
 
 		"unset a save b, rm dump.rdb":                          "ab",
 		"unset a save b, rm dump.rdb, unset c":                 "abc",
@@ -355,7 +372,8 @@ func TestStartAfterClockWasSetBack(t *testing.T) {
 			f := prepare(t, disk, "unset")
 			f.Clock.NotBefore(f.Clock.Now() + int64(10*time.Minute))
 			f.load()
-			f.must(errors.Join(f.act("a"), f.act("save"), f.CloseLog()))
+			f.must(errors.Join(f.act("a"), f.act("save")))
+			f.kill()
 			playAll(t, disk, "cp @snapshot receipt")
 			play(t, disk, row.run, "accept-machine-clock yes")
 			playAll(t, disk, row.then)
@@ -379,6 +397,8 @@ func TestNoCrashEndsInRefusal(t *testing.T) {
 		{"unset a save", "a", "yes off b save on c"},
 		{"unset a save", "a", "yes b resync c save resync d"},
 		{"yes a off b save", "ab", "unset c save"},
+		{"unset a stop", "a", "unset b save c stop"},
+		{"unset a save b", "ab", "no c save d stop"},
 		{"unset a download, rm @*, unset, cp backup dump.rdb", "a", "unset b save"},
 	} {
 		for _, isPowerCut := range []bool{false, true} {
@@ -431,7 +451,7 @@ func playUntil(t *testing.T, disk *vfstest.Disk, run string, operations int, isP
 			safe = f.letters()
 		}
 	}
-	_ = f.CloseLog()
+	f.kill()
 	return safe, !isDead()
 }
 

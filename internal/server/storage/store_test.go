@@ -157,3 +157,12 @@ func (f *fixture) stall(wait time.Duration) {
 		return directly(i, encode)
 	}
 }
+
+// rewriteNow makes a whole rewrite.
+func (f *fixture) rewriteNow(aof *persistence.Log) error {
+	rewrite, err := aof.Rewrite(f.logHeader())
+	if err != nil {
+		return err
+	}
+	return f.writeBase(aof, rewrite, directly)
+}
