@@ -109,7 +109,7 @@ func (r *compactReader) judge(reason error) error {
 	}
 	var promised, whole int64
 	var d decoder
-	err := r.eachSoundBlock(r.whole, func(header blockHeader, records []byte) {
+	err := r.eachSoundBlock(r.whole, func(_ int64, header blockHeader, records []byte) {
 		promised = max(promised, header.syncedBytes)
 		var record decodedRecord
 		for d.begin(records); d.next(&record); d.reuse() {
@@ -126,16 +126,17 @@ func (r *compactReader) judge(reason error) error {
 }
 
 // eachSoundBlock searches the file for blocks from an offset on. An error is a readError.
-func (r *compactReader) eachSoundBlock(from int64, visit func(header blockHeader, records []byte)) error {
+func (r *compactReader) eachSoundBlock(from int64, visit func(offset int64, header blockHeader, records []byte)) error {
 	scan := compactReader{aofReader: newAOFReader(r.path, r.file, from, r.size), header: r.header}
 	for scan.at() < scan.size {
+		offset := scan.at()
 		header, records, err := scan.nextBlock()
 		if _, ofDisk := errors.AsType[readError](err); ofDisk {
 			return err
 		}
 		switch rest := scan.buf[scan.pos:]; {
 		case err == nil:
-			visit(header, records)
+			visit(offset, header, records)
 		case len(rest) < blockHeaderBytes:
 			return nil
 		default:
@@ -146,10 +147,19 @@ func (r *compactReader) eachSoundBlock(from int64, visit func(header blockHeader
 	return nil
 }
 
-// lastClock returns the clock of the last sound block near the end of a compact increment, or else that of its header.
+// lastClock returns the clock of the last block that a load would apply, as far as the end of the file tells.
 func lastClock(file vfs.File, size int64, header fileHeader) (clockNanos int64, err error) {
 	r := compactReader{aofReader: newAOFReader("", file, 0, size), header: header}
+	const unknown = -1
+	from, next := size-maxBlockBytes, int64(unknown) // where the next block must begin, since a gap ends a load
+	if from <= int64(fileHeaderBytes) {
+		from, next = int64(fileHeaderBytes), int64(fileHeaderBytes)
+	}
 	clockNanos = header.clockNanos
-	err = r.eachSoundBlock(max(0, size-maxBlockBytes), func(h blockHeader, _ []byte) { clockNanos = h.clockNanos })
+	err = r.eachSoundBlock(from, func(offset int64, h blockHeader, _ []byte) {
+		if next == unknown || offset == next {
+			clockNanos, next = h.clockNanos, offset+int64(blockHeaderBytes+h.bytes)
+		}
+	})
 	return clockNanos, err
 }
