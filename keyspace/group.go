@@ -28,9 +28,10 @@ type group struct {
 // The arithmetic of doc.go rests on 12 bytes a slot.
 var _ [96]byte = [unsafe.Sizeof(group{})]byte{}
 
-// record returns where the slot's record begins, or noRecord.
+// record returns where the slot's record begins, or noRecord. The remainder spares the index and the shift a range check.
 func (g *group) record(slot int) uint32 {
-	return uint32(g.recordsLow[slot]) | uint32(g.misc>>(slot*recordMiscBits)&recordMiscMask)<<16
+	i := uint(slot) % slotsPerGroup
+	return uint32(g.recordsLow[i]) | uint32(g.misc>>(i*recordMiscBits)&recordMiscMask)<<16
 }
 
 func (g *group) setRecord(slot int, record uint32) {

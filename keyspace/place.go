@@ -26,9 +26,9 @@ type candidate struct {
 	slot   uint8
 }
 
-// expect makes a full slot the place's candidate, and returns the span of its record.
-func (p *Place) expect(g *group, slot, keyBytes int) recordSpan {
-	record := g.record(slot)
+// expect makes a full slot the place's candidate, and returns the span of its record. The caller reads
+// the record's offset, so that this is small enough to be inlined.
+func (p *Place) expect(g *group, slot int, record uint32, keyBytes int) recordSpan {
 	span := p.segment.arena.span(record, keyBytes)
 	p.likely = candidate{g, span.block, record, uint8(slot)}
 	return span

@@ -68,55 +68,56 @@ func (p *Preload) Add(t *Table, hash uint64, key []byte) *Place {
 func (p *Preload) Full() bool { return p.keys == PreloadKeys }
 
 // Run loads what was added. Between Add and Run no table may change.
+//
+// Its steps take their slices from the arrays themselves. That tells the compiler their longest
+// length, so that their loops need no range checks.
 func (p *Preload) Run(now int64) {
-	places := p.places[:p.keys]
-	p.keys = 0
-	p.loadHomes(places)
-	records, further := p.matchHomes(places, now)
-	p.reads = 0
+	p.loadHomes()
+	records, further := p.matchHomes(now)
+	p.keys, p.reads = 0, 0
 	for range preloadedGroups - 1 {
 		if len(further) == 0 {
 			break
 		}
 		p.loadNextGroups(further)
-		p.loadRecords(records)
+		p.loadRecords(len(records))
 		records, further = p.matchFurther(further)
 	}
-	p.loadRecords(records)
+	p.loadRecords(len(records))
 }
 
 // loadHomes locates the places, and loads their segments and home groups.
-func (p *Preload) loadHomes(places []Place) {
+func (p *Preload) loadHomes() {
+	places := p.places[:p.keys]
 	for i := range places {
 		t := places[i].table
 		p.lines[i] = unsafe.Pointer(&t.directory[t.index(position(places[i].hash))])
 	}
 	prefetch.All(p.lines[:len(places)])
-	lines := p.lines[:3*len(places)]
 	for i := range places {
 		place := &places[i]
 		place.table.locateSegment(place, place.hash)
-		lines[3*i], lines[3*i+1], lines[3*i+2] = place.segment.lines()
+		p.lines[3*i], p.lines[3*i+1], p.lines[3*i+2] = place.segment.lines()
 	}
-	prefetch.All(lines)
-	lines = lines[:2*len(places)]
+	prefetch.All(p.lines[:3*len(places)])
 	for i := range places {
 		places[i].locateGroup()
-		lines[2*i], lines[2*i+1] = places[i].group.lines()
+		p.lines[2*i], p.lines[2*i+1] = places[i].group.lines()
 	}
-	prefetch.All(lines)
+	prefetch.All(p.lines[:2*len(places)])
 }
 
 // matchHomes returns the records that may be the keys' own, or else where their insertions may write,
 // and the probes that go on past their home.
-func (p *Preload) matchHomes(places []Place, now int64) (records []recordSpan, further []keyProbe) {
+func (p *Preload) matchHomes(now int64) (records []recordSpan, further []keyProbe) {
+	places := p.places[:p.keys]
 	records, further = p.records[:0], p.probes[:0]
 	for i := range places {
 		place := &places[i]
 		g, a := place.group, &place.segment.arena
 		m := g.matching(tagOf(place.hash))
 		if m != 0 {
-			records = append(records, place.expect(g, m.first(), p.lengths[i]))
+			records = append(records, place.expect(g, m.first(), g.record(m.first()), p.lengths[i]))
 			if m = m.rest(); m != 0 {
 				records = append(records, a.span(g.record(m.first()), p.lengths[i]))
 			}
@@ -158,7 +159,7 @@ func (p *Preload) matchFurther(probes []keyProbe) (records []recordSpan, further
 	for _, k := range probes {
 		place := &p.places[k.key]
 		if m := k.group.matching(tagOf(place.hash)); m != 0 {
-			records = append(records, place.expect(k.group, m.first(), p.lengths[k.key]))
+			records = append(records, place.expect(k.group, m.first(), k.group.record(m.first()), p.lengths[k.key]))
 		} else if k.group.passed() {
 			further = append(further, k)
 		}
@@ -166,18 +167,19 @@ func (p *Preload) matchFurther(probes []keyProbe) (records []recordSpan, further
 	return records, further
 }
 
-func (p *Preload) loadRecords(records []recordSpan) {
+// loadRecords loads the first records, which a match has just returned.
+func (p *Preload) loadRecords(count int) {
+	records := p.records[:count]
 	// Where keys are long, as those of policies are, the list of blocks is not in the segment.
 	for i, r := range records {
 		p.lines[i] = unsafe.Pointer(r.block)
 	}
 	prefetch.All(p.lines[:len(records)])
-	lines := p.lines[:2*len(records)]
 	for i, r := range records {
 		block := unsafe.Pointer(*r.block)
-		lines[2*i], lines[2*i+1] = unsafe.Add(block, r.first), unsafe.Add(block, r.last)
+		p.lines[2*i], p.lines[2*i+1] = unsafe.Add(block, r.first), unsafe.Add(block, r.last)
 	}
-	prefetch.All(lines)
+	prefetch.All(p.lines[:2*len(records)])
 }
 
 // lines returns an address in each of the group's two cache lines. Taking that of a field would read

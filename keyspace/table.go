@@ -84,8 +84,8 @@ func (t *Table) segmentAt(cursor uint64) *segment {
 	return t.directory[t.index(cursor&(1<<positionBits-1))]
 }
 
-// index returns where in the directory the segment of the position is.
-func (t *Table) index(position uint64) uint64 { return position >> (positionBits - t.depth) }
+// index returns where in the directory the segment of the position is. The remainder spares the shift a range check.
+func (t *Table) index(position uint64) uint64 { return position >> ((positionBits - t.depth) % 64) }
 
 // EntryBytes returns how much of a full table's memory an entry with a key of that length takes. What a table has to
 // spare for growth comes on top; Bytes includes it.

@@ -43,7 +43,7 @@ func (e *Engine) Throttle(key *Key, limit *gcra.Limit, quantity int64, decision 
 		table.Delete(key.Hash, key.Bytes)
 		e.deleted(key)
 	case gcra.Store:
-		if use := e.setLevel(levelAfter(limit, decision)); entry.Exists() {
+		if use := e.setLevel(e.levelAfter(limit, decision)); entry.Exists() {
 			if use != entry.Use() { // seldom, and Mark is too large to inline
 				table.Mark(entry, len(key.Bytes), use)
 			}
@@ -199,7 +199,7 @@ func (e *Engine) carryOut(key *Key, entry keyspace.Entry, limit *gcra.Limit, qua
 	case gcra.Remove:
 		e.Delete(*key)
 	case gcra.Store:
-		if before, isStored := e.put(key, entry, decision.TAT, levelAfter(limit, decision)); isStored {
+		if before, isStored := e.put(key, entry, decision.TAT, e.levelAfter(limit, decision)); isStored {
 			e.decided(key, limit, quantity, before, decision)
 		}
 	}

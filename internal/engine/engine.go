@@ -163,14 +163,13 @@ func (e *Engine) Announce(key *Key) {
 		e.Preload()
 	}
 	// The place must be in the caller's Preload. A key that is reused keeps it, and may next belong to another shard.
-	table := e.databases[key.DB]
-	mayBeString := e.hasStrings(key.DB) && e.strings[key.DB].MayHave(key.Bytes) // the method is too large to inline
-	if mayBeString && table.Len() == 0 {
+	switch table := e.databases[key.DB]; {
+	case !e.hasStrings(key.DB) || !e.strings[key.DB].MayHave(key.Bytes): // mayBeString is too large to inline
+		key.place = e.preload.Add(table, key.Hash, key.Bytes)
+	case table.Len() == 0:
 		key.place = e.preload.AddStrings(e.strings[key.DB], key.Hash, key.Bytes)
-		return
-	}
-	key.place = e.preload.Add(table, key.Hash, key.Bytes)
-	if mayBeString {
+	default:
+		key.place = e.preload.Add(table, key.Hash, key.Bytes)
 		e.besideStrings = append(e.besideStrings, *key)
 	}
 }

@@ -48,11 +48,13 @@ func (e *Engine) endsSoon(expiryMillis int64) bool {
 	return expiryMillis <= TATValue(e.now+int64(ShortLife)).ExpiryMillis
 }
 
-func levelAfter(limit *gcra.Limit, d *gcra.Decision) eviction.Level {
-	if isShort(limit) {
-		return eviction.LevelOf(d.Limit, d.Remaining) | eviction.Short
+// levelAfter returns the level of a key that a decision has charged. It is for setLevel, which
+// drops eviction.Short unless long limits are kept.
+func (e *Engine) levelAfter(limit *gcra.Limit, d *gcra.Decision) eviction.Level {
+	if e.keepsLong && !isShort(limit) {
+		return eviction.Unknown
 	}
-	return eviction.LevelOf(d.Limit, d.Remaining)
+	return eviction.LevelOf(d.Limit, d.Remaining) | eviction.Short
 }
 
 // byExpiry stands for the level of a value that comes without a limit. It is short if it ends soon, unless

@@ -72,7 +72,7 @@ func (e *Engine) ThrottleCounters(requests []Request, siblings SiblingMode) ([]g
 			missing = true
 		case d.Write == gcra.Store && r.Quantity > 0 && e.undo == nil: // what carryOut would do, without its three calls
 			e.countAllowed(&r.Key, r.Quantity)
-			if use := e.setLevel(levelAfter(&r.Limit, d)); use != r.entry.Use() {
+			if use := e.setLevel(e.levelAfter(&r.Limit, d)); use != r.entry.Use() {
 				e.databases[r.Key.DB].Mark(r.entry, len(r.Key.Bytes), use)
 			}
 			before := *r.entry.Value()

@@ -47,9 +47,13 @@ func (s *skipping) chooseOthers(sinks fanOut) {
 // decided is stored for a TAT that a call on a limit has stored.
 func (e *Engine) decided(key *Key, limit *gcra.Limit, quantity, before int64, decision *gcra.Decision) {
 	e.stats.Changes++
-	if e.effects == nil {
-		return
+	if e.effects != nil {
+		e.tellDecided(key, limit, quantity, before, decision)
 	}
+}
+
+// tellDecided is apart from decided so that an engine without sinks saves the call.
+func (e *Engine) tellDecided(key *Key, limit *gcra.Limit, quantity, before int64, decision *gcra.Decision) {
 	e.hasAdded = before <= e.now
 	tatNanos := decision.TAT
 	// A window counts a nanosecond for each token. A longer step has replaced another period's state.
@@ -78,12 +82,12 @@ func (e *Engine) writeCounter(key *Key, entry keyspace.StringEntry, limit *gcra.
 	end, onlyAdds := e.change.EndNanos, e.change.Write == gcra.Store && quantity > 0
 	isSkipped := onlyAdds && end-e.now <= e.skip.minTTLNanos && e.isShortWindow(limit) && e.continues(key, entry, limit)
 	if !isSkipped {
-		e.writeState(key, entry, levelAfter(limit, decision))
+		e.writeState(key, entry, e.levelAfter(limit, decision))
 		return
 	}
 	expiryMillis := TATValue(end).ExpiryMillis
 	e.noteSkipped(key, expiryMillis, end)
-	e.storeString(key, entry, e.change.Value, expiryMillis, levelAfter(limit, decision), e.skip.others)
+	e.storeString(key, entry, e.change.Value, expiryMillis, e.levelAfter(limit, decision), e.skip.others)
 }
 
 // continues reports whether the key has no state, or one that expires when this limit would let it.
