@@ -48,6 +48,14 @@ func (l *Log) Persist() error {
 	}
 }
 
+// HasWrittenAll reports whether a start would find every change appended so far. Unlike Persist, it does
+// not mind that the disk refuses the record of an offset.
+func (l *Log) HasWrittenAll() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.written >= l.appended && !l.stats.WaitingForBase && !l.outdated
+}
+
 // Retry repeats a failed write now, without waiting until Tick would.
 func (l *Log) Retry() {
 	l.mu.Lock()

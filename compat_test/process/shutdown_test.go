@@ -115,6 +115,7 @@ func TestSecondInterruptEnds(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := harness.Start(t, "--dir", dir, "--appendonly", "no")
+	harness.Throttle(t, harness.GoRedis(t, p, nil), "k", 15, 1, 3600)
 	for range 2 {
 		if err := p.Command.Process.Signal(syscall.SIGINT); err != nil {
 			t.Fatal(err)

@@ -117,11 +117,11 @@ func TestWipedMaster(t *testing.T) {
 	})
 }
 
-// Sentinel leaves a replica that holds out alone, and follows the operator who promotes it.
+// Sentinel replaces a master that is back at once without its keys, and makes it a replica.
 func TestWipedMasterUnderSentinel(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	master, replica := newDurablePair(t)
+	master, _ := newDurablePair(t)
 	other := newRestartable(t, "--appendonly", "yes", "--replicaof", "127.0.0.1 "+master.port)
 	other.catchesUp(t, master.member)
 	address := realredis.StartSentinel(t, "sentinel monitor "+harness.Monitored+" 127.0.0.1 "+master.port+" 1",
@@ -132,16 +132,9 @@ func TestWipedMasterUnderSentinel(t *testing.T) {
 	harness.WaitFor(t, "Sentinel knows the replicas", func() bool { return len(sentinel.Replicas(t.Context(), harness.Monitored).Val()) == 2 })
 	sentinel.Set(t.Context(), harness.Monitored, "quorum", "2") // no failover, however long the restart takes
 	master.loseDisk()
-	output := replica.statusSays(t, "which started without data")
-	harness.WaitFor(t, "Sentinel sees the master again", func() bool { return sentinel.Master(t.Context(), harness.Monitored).Val()["flags"] == "master" })
+	master.statusSays(t, "started without data, and refuses calls")
 	sentinel.Set(t.Context(), harness.Monitored, "quorum", "1")
 
-	replica.do("REPLICAOF", "NO", "ONE")
-	harness.Eventually(t, "Sentinel undoes half a remedy", harness.FailoverPatience, func() bool { return replica.replicationField("role") == "slave" })
-	replica.statusSays(t, "which started without data")
-	replica.wantKeys(6)
-
-	obey(t, output, "To keep", "To give", master.member, replica.member)
 	harness.Eventually(t, "Sentinel names a new master", harness.FailoverPatience, func() bool {
 		named := sentinel.GetMasterAddrByName(t.Context(), harness.Monitored).Val()
 		return len(named) == 2 && named[1] != master.port
@@ -149,6 +142,10 @@ func TestWipedMasterUnderSentinel(t *testing.T) {
 	client := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: harness.Monitored, SentinelAddrs: []string{address}, ReadTimeout: harness.Patience})
 	t.Cleanup(func() { client.Close() })
 	admitsPerKey(t, client, 100, 40)
+	harness.Eventually(t, "the old master is a healthy replica", harness.FailoverPatience, func() bool {
+		return master.replicationField("master_link_status") == "up" && master.client.Ping(t.Context()).Err() == nil
+	})
+	master.wantKeys(6)
 }
 
 // newWithoutOrigins starts a release that records no origin as a member. Its start brings it back with an empty directory.

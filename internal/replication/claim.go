@@ -10,7 +10,7 @@ import (
 
 // This file lets a replica that has keys to lose tell its master about them, before PSYNC:
 //
-//	REPLCONF capa "cellserver-keys=ORIGIN CONSENT ID OFFSET HOST PORT"
+//	REPLCONF capa "cellserver-keys=ORIGIN CONSENT ID OFFSET HOST PORT [stranger]"
 //
 // The master answers ClaimIncluded if it has all changes of those keys, and otherwise OK, as Redis and
 // earlier releases always do. If the claim rules a full resync out, it answers PSYNC with HeldReply.
@@ -18,6 +18,8 @@ import (
 const (
 	claimPrefix = "cellserver-keys="
 	claimFormat = "%s %d %q %d %q %d"
+	// strangerSuffix comes last, where a master that does not know it ignores it.
+	strangerSuffix = " stranger"
 	// maxClaimBytes has room for the longest host name.
 	maxClaimBytes = 512
 
@@ -52,11 +54,16 @@ type Claim struct {
 
 	MasterHost string // as the replica's replicaof has it
 	MasterPort int
+	IsStranger bool // the keys are known to come from a master at another address
 }
 
 // Capability returns the claim as an argument of REPLCONF capa.
 func (c Claim) Capability() string {
-	return claimPrefix + fmt.Sprintf(claimFormat, c.Origin, c.Consent, c.ID, c.Offset, c.MasterHost, c.MasterPort)
+	text := claimPrefix + fmt.Sprintf(claimFormat, c.Origin, c.Consent, c.ID, c.Offset, c.MasterHost, c.MasterPort)
+	if c.IsStranger {
+		text += strangerSuffix
+	}
+	return text
 }
 
 // ParseClaim returns nil if the capability is no claim.
@@ -70,6 +77,7 @@ func ParseClaim(capability []byte) *Claim {
 	}
 	var c Claim
 	var origin string
+	text, c.IsStranger = strings.CutSuffix(text, strangerSuffix)
 	if _, err := fmt.Sscanf(text, claimFormat, &origin, &c.Consent, &c.ID, &c.Offset, &c.MasterHost, &c.MasterPort); err != nil {
 		return nil
 	}
@@ -88,6 +96,13 @@ func (c Claim) HoldsOutAgainst(master persistence.Origin) bool {
 		return master.Nanos >= c.Origin.Nanos
 	}
 	return true
+}
+
+// WasLostBy reports whether the keys of a replica that holds out are those that its master has lost: they
+// are a copy of a master at that address, from before this one started without data. Under Sentinel, such
+// a master gives in to the replica once that is promoted: see ToOlder.
+func (c Claim) WasLostBy(master persistence.Origin) bool {
+	return IsTagged(c.ID) && !c.IsStranger && master.Nanos >= c.Origin.Nanos
 }
 
 // Origin returns that of the server's keys.

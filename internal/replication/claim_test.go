@@ -10,7 +10,7 @@ import (
 func TestClaimText(t *testing.T) {
 	for _, want := range []Claim{
 		{},
-		{persistence.Origin{ID: 1<<64 - 1, Nanos: 1<<63 - 1}, ToAny, strings.Repeat("a", 40), 1<<63 - 1, strings.Repeat("h", 253), 65535},
+		{persistence.Origin{ID: 1<<64 - 1, Nanos: 1<<63 - 1}, ToAny, strings.Repeat("a", 40), 1<<63 - 1, strings.Repeat("h", 253), 65535, true},
 	} {
 		if got := ParseClaim([]byte(want.Capability())); got == nil || *got != want {
 			t.Errorf("%s reads as %+v", want.Capability(), got)
@@ -47,6 +47,25 @@ func TestHoldsOutAgainst(t *testing.T) {
 		{known, newer, ToAny, false},
 	} {
 		if got := (Claim{Origin: row.own, Consent: row.consent}).HoldsOutAgainst(row.master); got != row.want {
+			t.Errorf("%+v: got %v", row, got)
+		}
+	}
+}
+
+func TestWasLostBy(t *testing.T) {
+	own, newer, older := persistence.Origin{ID: 1, Nanos: 100}, persistence.Origin{ID: 2, Nanos: 150}, persistence.Origin{ID: 2, Nanos: 50}
+	untagged := strings.Repeat("a", idDigits)
+	for _, row := range []struct {
+		claim  Claim
+		master persistence.Origin
+		want   bool
+	}{
+		{Claim{Origin: own, ID: tagged(untagged)}, newer, true},
+		{Claim{Origin: own, ID: tagged(untagged)}, older, false},
+		{Claim{Origin: own, ID: tagged(untagged), IsStranger: true}, newer, false},
+		{Claim{Origin: own, ID: untagged}, newer, false},
+	} {
+		if got := row.claim.WasLostBy(row.master); got != row.want {
 			t.Errorf("%+v: got %v", row, got)
 		}
 	}

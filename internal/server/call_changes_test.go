@@ -43,8 +43,10 @@ func startOnDisk(t *testing.T, seed uint64, policy string, savePoints bool) *dis
 	return d
 }
 
-func (d *diskServer) start() {
-	d.disk.FailWith(nil)
+func (d *diskServer) start() { d.startFailing(nil) }
+
+func (d *diskServer) startFailing(fail func(vfstest.Operation) error) {
+	d.disk.FailWith(fail)
 	s, served := newServerOn(d.t, d.disk, d.configure), make(chan error, 1)
 	s.clock.Start(time.Until(frozenTime(d.t).AddDate(0, 0, -1)))
 	d.Server, d.served = s, served

@@ -22,14 +22,9 @@ func (s *Server) flushAOF() {
 
 // writeAOF is flushAOF for changes outside a batch, which no commit writes under appendfsync always.
 func (s *Server) writeAOF() {
-	aof := s.store.AOF()
-	if aof == nil {
-		return
+	if aof := s.store.AOF(); aof != nil {
+		aof.Flush()
 	}
-	if s.guardsReplicas() {
-		aof.RecordOffset(s.stream.Offset())
-	}
-	aof.Flush()
 }
 
 // commitAOF makes the changes so far as safe as those that a client has a reply for.
@@ -83,11 +78,14 @@ func (l *loop) commitBatches() {
 // they get no reply: their connections are closed. That holds under every policy once a shutdown has promised to lose nothing.
 // A batch that changed nothing is answered in any case.
 func (l *loop) commit(b *batch) {
-	l.server.flushAOF()
 	aof := l.server.store.AOF()
 	if aof == nil {
 		return
 	}
+	if b.position.Log != 0 && b.position.Stream != 0 {
+		l.server.recordOffset(aof) // in the same write, which spares the stream one of its own
+	}
+	l.server.flushAOF()
 	if b.position.Log != 0 && (aof.Commit(b.position.Log) != nil || l.server.status().End.Saved && isFailure(aof.Persist())) {
 		for i := range b.entries {
 			l.close(b.entries[i].conn)
@@ -107,10 +105,24 @@ func isFailure(err error) bool {
 // lookAtDisk checks whether changes must be refused because they could not be saved.
 func (l *loop) lookAtDisk() { l.misconfigured = l.server.diskTrouble() }
 
+// isBehind reports whether changes are refused because a replica has data that this master lacks.
+func (l *loop) isBehind() bool {
+	return l.misconfigured == errBehindReplica || l.misconfigured == errLostKeys
+}
+
+// refusesPing reports whether PING gets the same error as changes, which makes Sentinel fail over. A replica
+// that holds out must get through to renew or give up its claim. It begins with PING, which Sentinel never does.
+func (l *loop) refusesPing() bool {
+	return l.misconfigured == errBehindReplica || (l.misconfigured == errLostKeys && !l.isFirst)
+}
+
 // diskTrouble returns why changes must be refused, as the reply to them, or nil.
 func (s *Server) diskTrouble() error {
 	if s.isBehindReplica() {
 		return errBehindReplica
+	}
+	if s.hasLostKeys() {
+		return errLostKeys
 	}
 	return s.store.DiskTrouble(s.config())
 }

@@ -43,6 +43,7 @@ type execution struct {
 	isJudgedWhole bool             // the command is of a transaction or a script, for all of which room is judged at once
 	hasChanged    bool             // the command, transaction or script has made a change: see call_changes.go
 	asked         bool             // ASKING came before the command, or the one that runs the script
+	isFirst       bool             // the command is the first of its connection
 	looks         *cluster.Request // the command is on a slot that moves, so it depends on the keys that are here; nil: it does not
 	holds         []bool           // the shards that the loop holds for the current step; nil: there is no step
 	lastHolds     []bool           // of the previous step, whose memory the next one uses

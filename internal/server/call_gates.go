@@ -273,7 +273,7 @@ func judgeReadOnlyScript(_ *loop, _ *conn, cmd *operation, _ [][]byte, _ way) er
 }
 
 func judgeDisk(l *loop, c *conn, cmd *operation, _ [][]byte, by way) error {
-	if (l.misconfigured != nil && c.does(cmd, command.Write)) || (l.misconfigured == errBehindReplica && cmd.Sender == command.HealthChecks) {
+	if (l.misconfigured != nil && c.does(cmd, command.Write)) || (cmd.Sender == command.HealthChecks && l.refusesPing()) {
 		return l.misconfigured
 	}
 	if cmd.isChange(by == byScript) || (c.runsQueue(cmd) && c.multi.hasChange()) {

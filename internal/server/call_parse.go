@@ -105,6 +105,7 @@ func (l *loop) protocolError(c *conn, err error) {
 // command must wait for the connection's calls in the batch or for something else. open is what areGatesOpen says.
 func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, open bool) bool {
 	cmd, err := l.lookup(words)
+	l.isFirst = c.last == nil
 	if cmd != nil {
 		c.last = cmd
 	} else {

@@ -125,6 +125,7 @@ func TestShutdownThatCannotSave(t *testing.T) {
 		t.Fatal(err)
 	}
 	dialogue{
+		{"CL.THROTTLE k 15 1 3600", "[0 16 15 -1 3600]"},
 		{"SHUTDOWN", "-ERR Errors trying to SHUTDOWN. Check logs."},
 		{"SHUTDOWN SAVE", "-ERR Errors trying to SHUTDOWN. Check logs."},
 		{"SAVE", "-ERR"},

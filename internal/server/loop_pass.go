@@ -50,7 +50,7 @@ func (l *loop) beginBatch() *batch {
 	l.drain()
 	l.closeRecords()
 	l.lookAround()
-	if l.misconfigured == errBehindReplica {
+	if l.isBehind() {
 		l.lookAtDisk() // a remedy applies to the very next command
 	}
 	l.lookAtRoom()

@@ -110,7 +110,7 @@ func (t *transfer) begin() error {
 			r.reader.Close()
 		}
 		r.reader = &streamReader{reader, s}
-		s.flushAOF() // with the offset that the replica starts from
+		s.writeOffset() // that which the replica starts from
 		s.replicas.advance(r, getsCopy)
 	})
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/cellserver/cellserver/internal/config"
+	"github.com/cellserver/cellserver/internal/replication"
 	"github.com/cellserver/cellserver/internal/testutil/testenv"
 )
 
@@ -146,6 +147,26 @@ func (s *site) wantHoldingOut() {
 	s.wantKeys("plan")
 }
 
+func (s *site) wantRefusing() {
+	s.t.Helper()
+	c := dial(s.t, s.Server)
+	for _, line := range []string{"CL.THROTTLE k 1 1 1", "CL.THROTTLE k 1 1 1 0", "PING", "EVAL return(redis.call('DEL','k')) 0"} {
+		if got := c.run(line); !strings.Contains(got, string(errLostKeys)) {
+			s.t.Fatalf("the master answers %s with %s", line, got)
+		}
+	}
+	if len(s.obstacles()) != 1 || s.remedy("started_empty") == "" {
+		s.t.Fatalf("the master has the obstacles %q: %s", s.obstacles(), s.run("INFO health"))
+	}
+}
+
+func (s *site) wantServing() {
+	s.t.Helper()
+	if got := s.run("CL.THROTTLE k 1 1 1 0"); !strings.HasPrefix(got, "[0 ") || len(s.obstacles()) > 0 {
+		s.t.Fatalf("the master answers a call with %s, and has the obstacles %q", got, s.obstacles())
+	}
+}
+
 // remedy returns that of a problem, or "" if the server does not report one of that kind.
 func (s *site) remedy(kind string) string {
 	for _, p := range s.health.Report().Problems {
@@ -187,9 +208,7 @@ func TestReplicaHoldsOut(t *testing.T) {
 			master.run("SET later 1")
 			replica.start()
 			replica.wantHoldingOut()
-			if got := master.run("CL.THROTTLE k 1 1 1"); !strings.HasPrefix(got, "[0 ") || len(master.obstacles()) > 0 {
-				t.Errorf("the master answers a call with %s, and has the obstacles %q", got, master.obstacles())
-			}
+			master.wantRefusing()
 			for _, end := range []func(*site){(*site).stop, (*site).kill} {
 				for _, sites := range [][]*site{{master}, {replica}, {master, replica}} {
 					for _, s := range sites {
@@ -200,6 +219,7 @@ func TestReplicaHoldsOut(t *testing.T) {
 						s.start()
 					}
 					replica.wantHoldingOut()
+					master.wantRefusing()
 				}
 			}
 			replica.wantSetAside()
@@ -334,6 +354,108 @@ func TestReplicaHoldsOut(t *testing.T) {
 	})
 }
 
+func TestMasterRefusesForItsLostKeys(t *testing.T) {
+	parallel(t)
+	wiped := func(t *testing.T) (master, replica *site) {
+		master, replica = newPair(t, nil, nil)
+		master.wipe()
+		replica.wantHoldingOut()
+		master.wantRefusing()
+		return master, replica
+	}
+	runInFakeTime(t, map[string]func(*testing.T){
+		"until Sentinel has demoted it": func(t *testing.T) {
+			master, replica := wiped(t)
+			replica.asSentinel("SLAVEOF NO ONE")
+			time.Sleep(20 * time.Second)
+			master.wantRefusing()
+			master.asSentinel("SLAVEOF " + replica.words())
+			master.wantFollowing("plan")
+			replica.run("FAILOVER")
+			replica.wantFollowing("plan")
+			master.wantServing()
+		},
+		"until all replicas have given their keys up": func(t *testing.T) {
+			master, replica := newPair(t, nil, nil)
+			other := newSite(t, master, onlySnapshots)
+			other.wantFollowing("plan")
+			master.wipe()
+			other.wantHoldingOut()
+			for _, r := range []*site{replica, other} {
+				master.wantRefusing()
+				r.run("REPLICAOF " + master.words())
+				r.wantFollowing()
+			}
+			master.wantServing()
+		},
+		"until the replica has lost its keys too": func(t *testing.T) {
+			master, replica := wiped(t)
+			replica.wipe()
+			replica.wantFollowing()
+			master.wantServing()
+		},
+		"until the replica has been gone for a minute": func(t *testing.T) {
+			master, replica := wiped(t)
+			time.Sleep(2 * holdoutTTL)
+			replica.stop()
+			master.wantRefusing()
+			time.Sleep(holdoutTTL + time.Second)
+			master.wantServing()
+		},
+		"but not for a server with keys of its own": func(t *testing.T) {
+			for _, configure := range []func(*Config){nil, onlySnapshots} {
+				former, _ := newPair(t, configure, nil)
+				former.stop()
+				former.master = newSite(t, nil, nil)
+				former.start()
+				former.wantHoldingOut()
+				former.master.wantServing()
+			}
+		},
+		"nor for another master's replica": func(t *testing.T) {
+			for _, configure := range []func(*Config){nil, onlySnapshots} {
+				_, replica := newPair(t, nil, configure)
+				replica.stop()
+				replica.master = newSite(t, nil, nil)
+				replica.start()
+				replica.wantHoldingOut()
+				replica.master.wantServing()
+			}
+		},
+		"nor with the files from before the loss": func(t *testing.T) {
+			master, replica := newPair(t, nil, nil)
+			dir := master.dir
+			master.wipe()
+			replica.wantHoldingOut()
+			replica.run("REPLICAOF " + master.words())
+			replica.wantFollowing()
+			master.run("SET plan free")
+			replica.wantFollowing("plan")
+			master.startWith(dir, true)
+			replica.wantHoldingOut()
+			master.wantServing()
+		},
+		"nor for a client that may not replicate": func(t *testing.T) {
+			master, replica := newPair(t, nil, nil)
+			claim := replication.Claim{Origin: replica.stream.Origin(), ID: replica.stream.History().ID, MasterHost: "127.0.0.1", MasterPort: master.port}
+			replica.stop()
+			master.wipe()
+			master.run("ACL SETUSER app on >secret ~* +@all -psync")
+			c := dial(t, master.Server)
+			c.run("AUTH app secret")
+			c.send(encode("REPLCONF", "capa", claim.Capability()))
+			c.expectReplies("REPLCONF", "OK")
+			expectReplies(t, c, "PSYNC ? -1 => -NOPERM*")
+			settle()
+			master.wantServing()
+			master.run("ACL SETUSER app +psync")
+			c.expect("PSYNC ? -1", "-"+replication.HeldReply)
+			settle()
+			master.wantRefusing()
+		},
+	})
+}
+
 // What is routine needs no operator, and leaves no file unless changes may be lost.
 func TestReplicaNeedsNoOperator(t *testing.T) {
 	parallel(t)
@@ -364,7 +486,21 @@ func TestReplicaNeedsNoOperator(t *testing.T) {
 			replica.wantFollowing()
 			replica.wantSetAside()
 		},
-		"a crash of the master": func(t *testing.T) {
+		"kills of the master": func(t *testing.T) {
+			for _, policy := range []string{"everysec", "always"} {
+				master, replica := newPair(t, func(c *Config) { c.AppendFsync = policy }, nil)
+				for _, last := range []string{"CL.THROTTLE short 9 1 2", "SET later 1", "PUBLISH news 1", "BGREWRITEAOF"} {
+					master.run("SET later 1")
+					master.run(last)
+					master.kill()
+					master.start()
+					replica.wantFollowing("later", "plan")
+					replica.wantSetAside()
+					master.wantServing()
+				}
+			}
+		},
+		"a power cut of the master": func(t *testing.T) {
 			master, replica := newPair(t, nil, nil)
 			behind := master.copyDir()
 			master.run("SET later 1")
@@ -372,6 +508,7 @@ func TestReplicaNeedsNoOperator(t *testing.T) {
 			master.startWith(behind, true)
 			replica.wantFollowing("plan")
 			replica.wantSetAside("later plan")
+			master.wantServing()
 			if got := field(dial(t, replica.Server), "health", "diverged_file"); got != filepath.Join(replica.dir, "dump.rdb.diverged") {
 				t.Errorf("INFO names the file %q", got)
 			}
@@ -449,6 +586,7 @@ func TestReplicaNeedsNoOperator(t *testing.T) {
 			master.wipe()
 			replica.wantFollowing()
 			replica.wantSetAside("plan")
+			master.wantServing()
 		},
 		"a replica that saves nothing": func(t *testing.T) {
 			master, replica := newPair(t, nil, savesNothing)
@@ -469,11 +607,14 @@ func TestRollbacksKeepTheOnlyCopy(t *testing.T) {
 		master.wipe()
 		replica.wantHoldingOut()
 		replica.run("REPLICAOF " + master.words())
+		replica.wantFollowing()
 		for i := range 4 {
+			master.run("DEL later")
+			behind := master.copyDir()
 			master.run("SET later " + strings.Repeat(strconv.Itoa(i), 100))
-			master.kill()
-			master.start()
-			replica.wantFollowing("later")
+			settle()
+			master.startWith(behind, true)
+			replica.wantFollowing()
 		}
 		replica.wantSetAside("later", "plan", "later")
 	})

@@ -14,6 +14,8 @@ import (
 // Snapshots and the AOF record the replication offset up to which they have every change, and a
 // restarted master counts on from there. No byte of the stream leaves before the AOF has its offset.
 // So a replica with a higher offset shows that the files have lost something, whatever the cause.
+// Without sync-replicas, such a replica only sets its keys aside, and the AOF's offset does not vouch
+// for the calls that aof-min-ttl skips.
 // None of this applies in a cluster, whose leader promotes the replica of a restarted master.
 
 // errBehindReplica is the reply to writes and to PING. The latter makes Sentinel fail over.
@@ -124,7 +126,28 @@ type streamReader struct {
 // Next is Reader.Next. Only a loop may call it.
 func (r *streamReader) Next() (data []byte, ok bool) {
 	if data, ok = r.Reader.Next(); len(data) > 0 {
-		r.server.flushAOF()
+		r.server.writeOffset()
 	}
 	return data, ok
+}
+
+// recordsOffset reports whether the server is a master outside a cluster.
+func (s *Server) recordsOffset() bool { return s.member == nil && !s.isReplica() }
+
+// recordOffset has a master's AOF note the stream's offset with its next write. A shard gives its changes to
+// the AOF before the stream, so that write has them all.
+func (s *Server) recordOffset(aof *persistence.Log) {
+	if s.recordsOffset() {
+		aof.RecordOffset(s.stream.Offset())
+	}
+}
+
+// writeOffset must be called before a replica gets the stream so far.
+func (s *Server) writeOffset() {
+	if aof := s.store.AOF(); aof != nil && s.recordsOffset() {
+		s.recordOffset(aof)
+		aof.Flush()
+		return
+	}
+	s.flushAOF()
 }

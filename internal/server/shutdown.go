@@ -14,7 +14,7 @@ import (
 
 // EndFor shuts the server down cleanly for a signal, SIGINT or SIGTERM, as SHUTDOWN does with the options configured for that
 // signal. A running script is ended first. If the AOF or the snapshot can't be saved the server keeps running, as Redis does, unless
-// another server has the keys. If the shutdown has already begun, a signal changes nothing.
+// another server has the keys or there is nothing new to save. If the shutdown has already begun, a signal changes nothing.
 // With the option safe, the shutdown begins only once the cluster can do without this node. EndFor does not wait for that.
 func (s *Server) EndFor(signal string) {
 	s.notify(lifecycle.Signal{Name: signal, Safe: s.listed != nil && optionsOfSignal(s.config(), signal).safe})
@@ -45,7 +45,14 @@ func (l *loop) requestShutdown(options lifecycle.Options) error {
 func (l *loop) saveBeforeEnd(options lifecycle.Options) (err error) {
 	s := l.server
 	l.exclusively(s.shards.All(), func() {
-		err = s.saveAll(options)
+		mayFail := !options.Save && !options.Force && s.store.NeedsNoSave()
+		if err = s.saveAll(options); err != nil && mayFail {
+			s.log.Warning("Error trying to save the DB. Exit anyway, since there is nothing new to save: %v", err)
+			// With an AOF, a later change gets no reply unless it is written. Without one, the last snapshot is for those.
+			if err = nil; s.store.AOF() != nil {
+				s.store.Abandon()
+			}
+		}
 		if err == nil {
 			s.notify(lifecycle.SaveSucceeded{Options: options})
 		}

@@ -30,7 +30,7 @@
 // If the master's keys have another origin, the master has started without data since, and refuses the
 // resync. The replica then holds out, and asks again each second. It stores nothing about that, since the
 // origins on both disks give the same answer after any restart. It gives in after an operator's REPLICAOF,
-// or once its last key has expired.
+// or once its last key has expired. If the keys came from that master's address, the master refuses calls meanwhile.
 //
 // A Redis or an earlier release records no origin, so the replica holds out against one only if its copy is
 // empty. It then stops asking, until it gets REPLICAOF or restarts.

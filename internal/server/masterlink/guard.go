@@ -19,6 +19,8 @@ type Files interface {
 	HasLiveKeys() bool
 	// PlaceOfKeys returns the history of the keys, which the stream does not know after a start from the AOF.
 	PlaceOfKeys() persistence.StreamPlace
+	// HasKeysFromElsewhere reports whether the keys are known to be a copy of another master than the configured one.
+	HasKeysFromElsewhere() bool
 	// SetKeysAside returns nil once the keys may be replaced.
 	SetKeysAside() error
 	// RecordFollowed is called after each resync.
@@ -43,6 +45,7 @@ func (f *Follower) stakeOf(k *Link) *stake {
 	place := f.Files.PlaceOfKeys()
 	return &stake{Claim: replication.Claim{
 		Origin: f.Stream.Origin(), ID: place.ID, Offset: place.Offset, MasterHost: k.Host, MasterPort: k.Port,
+		IsStranger: f.Files.HasKeysFromElsewhere(),
 		// The walk over the keys has waited for the step that made the link, and so for its consent.
 		Consent: replication.Consent(k.consent.Load()),
 	}}

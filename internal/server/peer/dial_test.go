@@ -131,7 +131,8 @@ func TestPing(t *testing.T) {
 		replies        []string
 		heard, err     string
 	}{
-		{"*", "", []string{"+PONG"}, `["PING"]`, "<nil>"},
+		{"*", "", []string{"+PONG", "+PONG"}, `["PING"] ["PING"]`, "<nil>"},
+		{"*", "", []string{"+PONG", "-NOREPLICAS x"}, `["PING"] ["PING"]`, "PING: NOREPLICAS x"},
 		{"-127.0.0.1", "", []string{"-NOAUTH x"}, `["PING"]`, "<nil>"},
 		{"127.0.0.1", "", []string{"-LOADING x"}, `["PING"]`, "PING: LOADING x"},
 		{"127.0.0.1", "", nil, `["PING"]`, "PING: EOF"},

@@ -34,6 +34,9 @@ func Ping(config *config.Config, password string) error {
 	if password == "" && strings.HasPrefix(reply, "-NOAUTH ") {
 		return nil
 	}
+	if err == nil && password == "" { // a master that has lost its keys still answers the PING that opens a connection
+		_, err = Exchange(conn, in, "PING")
+	}
 	return err
 }
 

@@ -139,7 +139,7 @@ func TestPingPresentsTheCertificateThatIsAccepted(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		handle, _ := script("+PONG")
+		handle, _ := script("+PONG", "+PONG")
 		c.TLSPort = serve(t, settings, handle)
 		if err := Ping(c, ""); err != nil {
 			t.Errorf("trusting %s: %v", trusted, err)

@@ -35,8 +35,8 @@ func (s *Store) writeMissingBase(aof *persistence.Log) {
 	}
 }
 
-// Abandon lets the server end with outdated files, because another server has the keys. It takes no
-// last snapshot, and what the AOF lacks is no error.
+// Abandon lets the server end with outdated files, because another server has the keys or nobody needs
+// them. It takes no last snapshot, and what the AOF lacks is no error.
 func (s *Store) Abandon() {
 	s.abandoned.Store(true)
 	s.Snapshots.SaveAtEnd(false)

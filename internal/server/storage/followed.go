@@ -52,11 +52,12 @@ func (s *Store) removeFollowed() {
 	}
 }
 
-// RecordFollowed brings the file up to date after a resync or a promotion.
+// RecordFollowed brings the file, and that of lastmaster.go, up to date after a resync or a promotion.
 func (s *Store) RecordFollowed() {
 	s.followed.writing.Lock()
 	defer s.followed.writing.Unlock()
 	s.followed.loaded.Store(nil)
+	s.recordLastMaster()
 	if !s.IsReplica() || s.AOF() == nil {
 		s.removeFollowed()
 		return

@@ -203,6 +203,7 @@ func (l *load) finish(found *persistence.Loaded) {
 		changes = 0 // the files have the old TATs
 	}
 	s.Snapshots.loaded(found.Found, changes)
+	s.noteSaved(l.config, changes)
 	s.Log.Notice("DB loaded from %s: %d keys (%d entries read, %d CL.THROTTLE calls applied, %d expired entries left out) in %.3f seconds",
 		found.From, keys, found.Entries, found.Throttles, found.Expired, time.Since(s.loading.began).Seconds())
 	if found.TornBytes > 0 {

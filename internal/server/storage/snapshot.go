@@ -203,6 +203,9 @@ func (p *Snapshots) write(changes uint64, use UsePiece) error {
 		p.store.writeReceipt(config, header.AOF)
 		p.savedOffset.Store(header.Stream.Offset)
 		p.revision.Store(&header.Revision)
+		if !config.AppendOnly {
+			p.store.noteSaved(config, changes)
+		}
 		p.store.Log.Notice("DB saved on disk")
 	}
 	return err
@@ -279,6 +282,8 @@ func (p *Snapshots) AtEnd() error {
 	switch err := p.AtOnce(); {
 	case err != nil && isOptional:
 		p.store.Log.Warning("The last snapshot failed, but the AOF has everything: %v", err)
+	case err != nil && p.store.AOF() == nil && p.store.NeedsNoSave():
+		p.store.Log.Warning("The last snapshot failed, but there was nothing new to save: %v", err)
 	case err != nil:
 		return fmt.Errorf("the last snapshot failed: %w", err)
 	}

@@ -67,6 +67,7 @@ type Store struct {
 	loading   loading
 	aof       atomic.Pointer[persistence.Log] // nil: there is none
 	abandoned atomic.Bool                     // see Abandon
+	saved     atomic.Pointer[savedState]      // by the load, or by a snapshot without an AOF; nil: by neither
 	rewrites  sync.WaitGroup
 	rewriting rewriteTimes
 	logCloses sync.WaitGroup // the closing of logs that were turned off

@@ -37,7 +37,7 @@ func (g group) problemsOf(n *node, lacksMajority bool) []problem {
 	}
 	found := slices.Concat(present(checkProduct(n), checkView(n)), n.problems(), present(g.checkLag(n)))
 	var effects []string
-	if lacksMajority || shared.HasKind(found, "behind_replica") {
+	if lacksMajority || shared.HasKind(found, "behind_replica") || shared.HasKind(found, "started_empty") {
 		effects = []string{"not_ready"}
 	}
 	if shared.HasKind(found, "masterauth") || shared.HasKind(found, "holds_out") || shared.HasKind(found, "old_node") {
