@@ -14,14 +14,17 @@ import (
 // void.
 type ShardLog struct {
 	log   *Log
-	batch Batch
+	own   Batch
+	batch *Batch // own, or that of the sink that this one is joined to
 	first bool
 	level *eviction.Level
 }
 
 // Shard returns a new sink for the effects of a shard. Exactly one shard must be the first.
 func (l *Log) Shard(first bool) *ShardLog {
-	return &ShardLog{log: l, first: first, level: new(eviction.Level)}
+	s := &ShardLog{log: l, first: first, level: new(eviction.Level)}
+	s.batch = &s.own
+	return s
 }
 
 // ReadLevelsFrom is how the engine that the sink is attached to tells it the level of each key.
@@ -62,7 +65,7 @@ func (s *ShardLog) Swap(a, b int) {
 // have had effects, and at least every 100 ms. It returns the log's position after the effects, or 0 if there was nothing to
 // give.
 func (s *ShardLog) Collect(nowNanos int64) (position uint64) {
-	return s.log.Collect(&s.batch, nowNanos)
+	return s.log.Collect(s.batch, nowNanos)
 }
 
 // AppendTogether gives the log what several shards have collected in a step over all of them. It
@@ -78,9 +81,26 @@ func AppendTogether(shards []*ShardLog, nowNanos int64) {
 	before := l.appended
 	for _, s := range shards {
 		if s.log == l { // the others are about to change logs, and give theirs to Collect
-			l.take(&s.batch, l.appended > before)
+			l.take(s.batch, l.appended > before)
 		}
 	}
+}
+
+// Join runs steps over several shards, whose sinks meanwhile collect as one. So the log gets the effects in the
+// order of the steps and not shard by shard, and Append on any of the sinks ends a step for all. The log has
+// all effects when Join returns. No step may change the sinks' log.
+func Join(shards []*ShardLog, nowNanos int64, steps func()) {
+	AppendTogether(shards, nowNanos) // what was before
+	for _, s := range shards {
+		if s.log == shards[0].log { // see AppendTogether
+			s.batch = &shards[0].own
+		}
+	}
+	steps()
+	for _, s := range shards {
+		s.batch = &s.own
+	}
+	AppendTogether(shards, nowNanos)
 }
 
 // SharedBytes bounds what steps collect together. One that begins below it is as safe as in a block of its own.
@@ -90,7 +110,7 @@ const SharedBytes = 32 << 10
 func (s *ShardLog) Collected() int { return s.batch.bytes() }
 
 // Append gives the log everything collected, at once, and returns the log's position after it.
-func (s *ShardLog) Append() (position uint64) { return s.log.Append(&s.batch) }
+func (s *ShardLog) Append() (position uint64) { return s.log.Append(s.batch) }
 
 // FlushIfFull has the log write what was collected if that is a megabyte or so, and waits for it. It
 // bounds the memory of a caller that has very many effects in one pass.

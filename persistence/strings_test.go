@@ -361,8 +361,8 @@ func TestLogKeepsStrings(t *testing.T) {
 			want.Flush(db)
 		case choice < 396:
 			var merged Batch
-			merged.absorb(&s.shard(key).batch)
-			s.shard(key).batch = merged
+			merged.absorb(s.shard(key).batch)
+			s.shard(key).own = merged
 		case choice < 398:
 			must(t, s.pass())
 			got := newState()

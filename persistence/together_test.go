@@ -32,3 +32,25 @@ func TestStepIsOneBlock(t *testing.T) {
 		}
 	}
 }
+
+// Shards change their log one by one, so steps may meet two logs. Each gets the effects of its own shards.
+func TestJoinKeepsLogsApart(t *testing.T) {
+	var shops []*shop
+	var sinks []*ShardLog
+	for range 2 {
+		s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always})
+		shops, sinks = append(shops, s), append(sinks, s.shards[:]...)
+	}
+	Join(sinks, now, func() {
+		for _, s := range shops {
+			s.set(0, "a", later)
+			s.set(0, "b", later)
+		}
+	})
+	for i, s := range shops {
+		must(t, s.pass())
+		if got, _ := s.reload(); len(got.tats) != 2 {
+			t.Errorf("log %d has %v", i, got.tats)
+		}
+	}
+}

@@ -30,7 +30,7 @@ const (
 	keptReplyBytes = 1 << 10
 )
 
-// A call is one command on keys of one shard, from the time it is parsed until its reply is in the connection's output.
+// A call is one command on keys, from the time it is parsed until its reply is in the connection's output.
 type call struct {
 	conn    *conn
 	command *operation       // nil if the command is refused, with err as the reply
@@ -38,10 +38,10 @@ type call struct {
 	args    [][]byte         // all words; nil for a usual CL.MTHROTTLE; not kept if the command has a decide function
 	several []engine.Request // of CL.MTHROTTLE and CL.MPROBE; otherwise nil
 	check   *policycmd.Check // of CL.CHECK and its kin in a batch; otherwise nil
-	shard   int
-	mute    bool // CLIENT REPLY OFF or SKIP: the client wants no reply
+	shard   int              // of the first key
+	mute    bool             // CLIENT REPLY OFF or SKIP: the client wants no reply
 
-	beginsTransaction bool // false again when the batch is finished
+	beginsStep bool // of a transaction, or by having keys in several shards; false again when the call is executed
 
 	limit    gcra.Limit // if the command has decide
 	quantity int64
@@ -95,6 +95,7 @@ type batch struct {
 	parkedNs    int64            // when the batch began to wait for replicas
 
 	preload      keyspace.Preload
+	tie          tie
 	transactions []shortTransaction
 	scripts      []batchedScript
 
@@ -153,6 +154,7 @@ func (b *batch) reset() {
 	clear(b.words)
 	clear(b.entries)
 	b.forgetRequests()
+	b.tie.reset()
 	b.calls, b.entries, b.words = b.calls[:0], b.entries[:0], b.words[:0]
 	b.used, b.furtherKeys, b.spent, b.position = 0, 0, 0, shard.Position{}
 	b.staged, b.looks, b.asking = false, false, nil
@@ -172,13 +174,16 @@ func (b *batch) callsAtOnce() int {
 	return max(1, keyspace.PreloadKeys*len(b.calls)/(len(b.calls)+b.furtherKeys))
 }
 
-// sortByShard fills byShard, and returns the shards that have calls. With several shards, the calls are
-// executed out of order, so their replies are staged.
+// sortByShard fills byShard, and returns the shards that have calls, both without the tied ones. With
+// several shards, the calls are executed out of order, so their replies are staged.
 func (b *batch) sortByShard() (shards []int) {
 	b.staged = b.staged || len(b.byShard) > 1
 	for i := range b.calls {
-		c := &b.calls[i]
-		b.byShard[c.shard] = append(b.byShard[c.shard], c)
+		if c := &b.calls[i]; b.tie.has(c.shard) {
+			b.tie.calls = append(b.tie.calls, c)
+		} else {
+			b.byShard[c.shard] = append(b.byShard[c.shard], c)
+		}
 	}
 	b.shards = b.shards[:0]
 	for i, calls := range b.byShard {

@@ -49,10 +49,13 @@ func (c *call) refuseWrite() {
 	}
 }
 
-// executeOnShards goes round the shards that the batch has calls for, with one lock at a time. It passes
-// over those that are locked, and waits only when all that remain are.
+// executeOnShards goes round the shards that the batch has calls for, with one lock at a time unless they
+// are tied. It passes over those that are locked, and waits only when all that remain are.
 func (l *loop) executeOnShards(b *batch) {
 	s, left := l.server, b.sortByShard()
+	if len(b.tie.calls) > 0 {
+		l.executeTied(b)
+	}
 	for len(left) > 0 {
 		at := slices.IndexFunc(left, func(i int) bool { return s.shards.At(i).TryLock() })
 		if at < 0 {
@@ -90,7 +93,8 @@ func (l *loop) executeOn(index int, b *batch) {
 		for _, c := range calls {
 			switch {
 			case b.staged:
-				if c.beginsTransaction {
+				if c.beginsStep {
+					c.beginsStep = false
 					b.position.Include(on.BeginStep())
 				}
 				l.stage(c, e)

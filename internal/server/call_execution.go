@@ -55,7 +55,7 @@ type execution struct {
 	bookedTo  time.Duration // the server's uptime up to which the step's commands have been timed
 	ranSlow   bool          // the last command may have taken long
 
-	// This turn has run a script, or a step over several shards. Plain commands and transactions then stay outside the
+	// This turn has run a script, or EXEC over several shards. Plain commands and transactions then stay outside the
 	// batch, where each would end the turn for the next such step, and cost a write.
 	ranStep bool
 

@@ -13,7 +13,7 @@ import (
 // parse turns a connection's input into calls of the batch, until the input is used up or the batch is full, and returns the
 // rest of the input. pending reports that there is more to do once the batch is answered.
 //
-// A command that is not a call on one shard is executed here and now, in its turn. If the connection has earlier calls in the
+// A command that is not a call on keys is executed here and now, in its turn. If the connection has earlier calls in the
 // batch, the command is held until they are answered. A command that may take long ends the connection's turn, and so do too
 // many such commands: others is their number. See loop_turns.go.
 func (l *loop) parse(b *batch, c *conn, data []byte) (rest []byte, pending bool, others int) {
@@ -151,18 +151,11 @@ func (l *loop) admit(b *batch, c *conn, words [][]byte, behindCalls, open bool) 
 			return false
 		}
 		l.runUsageInSteps(c, cmd, words)
-	case cmd.keyed != nil:
-		key := l.server.shards.Key(c.db, words[cmd.Keys.First])
-		staysOutside := l.ranStep && cmd.isPlain() && !behindCalls && l.looks == nil
-		if !staysOutside && l.oneShard(cmd, words, key) {
-			l.addKeyed(b, c, cmd, words, key)
-			l.markLooking(b)
-			break
-		}
-		if behindCalls {
-			return false
-		}
+	case l.ranStep && cmd.isPlain() && !behindCalls && l.looks == nil:
 		l.runOverShards(c, cmd, words)
+	case cmd.keyed != nil:
+		l.addKeyed(b, c, cmd, words, l.server.shards.Key(c.db, words[cmd.Keys.First]))
+		l.markLooking(b)
 	default:
 		if behindCalls {
 			return false
@@ -254,18 +247,18 @@ func (l *loop) addKeyed(b *batch, c *conn, cmd *operation, words [][]byte, key e
 		call.args = b.keep(words)
 	}
 	b.furtherKeys += call.keys() - 1
+	l.tieKeys(b, call)
 	if cmd.parse != nil {
 		call.err = cmd.parse(l.server, b, call)
 	}
 }
 
-// runOverShards executes a command as one step over the shards of its keys, of which there are usually several.
+// runOverShards executes a command as one step over the shards of its keys, outside the batch.
 func (l *loop) runOverShards(c *conn, cmd *operation, words [][]byte) {
 	l.bookedTo = l.server.clock.Uptime()
-	l.ranStep = true
 	c.noteDecision()
 	l.answer(c, func(w *resp.Writer) {
-		l.exclusively(l.shardsOf(cmd, words), func() { l.carryOut(&c.session, cmd, words, w) })
+		l.withKeys(l.shardsOf(cmd, words), func() { l.carryOut(&c.session, cmd, words, w) })
 	})
 }
 
@@ -311,15 +304,4 @@ func (l *loop) judgeQueued(c *conn, cmd *operation, words [][]byte) (err error) 
 		}
 	})
 	return err
-}
-
-// oneShard reports whether all keys of a command belong to the same shard as the first.
-func (l *loop) oneShard(cmd *operation, words [][]byte, first engine.Key) bool {
-	shard := l.server.shards.OfHash(first.Hash)
-	for i := cmd.Keys.First + cmd.Keys.Step; i < cmd.Keys.End(len(words)); i += cmd.Keys.Step {
-		if l.server.shards.OfKey(words[i]) != shard {
-			return false
-		}
-	}
-	return true
 }

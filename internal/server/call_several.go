@@ -9,9 +9,8 @@ import (
 // This file defines how a batch stores the calls with several limits, CL.MTHROTTLE and CL.MPROBE: their requests, one for each
 // limit, lie one after the other, and a call has its part of them.
 //
-// If all keys are in one shard, as keys with a common hash tag are, the call joins a batch as CL.THROTTLE does: its limits are
-// parsed when it arrives, so that its keys can be announced with those of the other calls. Otherwise the call is a step over
-// the shards.
+// The call joins a batch as CL.THROTTLE does: its limits are parsed when it arrives, so that its keys can be announced with
+// those of the other calls.
 
 const (
 	// usualLimits is the most limits that nearly all calls have.

@@ -100,8 +100,8 @@ func setLimit(limit *gcra.Limit, parsed *resp.ShortLimit, period *gcra.Calendar,
 var windowKinds = [...]gcra.WindowKind{resp.ShortFixed: gcra.Fixed, resp.ShortSliding: gcra.Sliding, resp.ShortLog: gcra.Log}
 
 // addShortSeveral adds the call of CL.MTHROTTLE whose limits are at the start of data, and returns
-// their length. It returns 0 for limits that package resp does not recognize, for very many, for
-// keys of several shards and for a call that may have to be refused: admit handles those.
+// their length. It returns 0 for limits that package resp does not recognize, for very many
+// and for a call that may have to be refused: admit handles those.
 func (l *loop) addShortSeveral(b *batch, c *conn, cmd *operation, data []byte, count int) (n int) {
 	if count > usualLimits {
 		return 0
@@ -133,7 +133,7 @@ func (l *loop) addShortSeveral(b *batch, c *conn, cmd *operation, data []byte, c
 		r := &several[i]
 		r.Key.DB, r.Key.Hash, r.Key.Bytes = c.db, shards.Hash(parsed.Key), parsed.Key
 		r.Quantity = setLimit(&r.Limit, parsed, period, cmd.unit)
-		if first := several[0].Key.Hash; shards.OfHash(r.Key.Hash) != shards.OfHash(first) || !l.servesWith(c, r.Key.Hash, first) {
+		if !l.servesWith(c, r.Key.Hash, several[0].Key.Hash) {
 			return 0
 		}
 	}
@@ -144,6 +144,9 @@ func (l *loop) addShortSeveral(b *batch, c *conn, cmd *operation, data []byte, c
 	call.several, call.args = several, nil
 	call.key = several[0].Key
 	call.shard = shards.OfHash(call.key.Hash)
+	for i := 1; i < count; i++ {
+		b.tieTo(call, shards.OfHash(several[i].Key.Hash))
+	}
 	b.furtherKeys += count - 1
 	return n
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/cellserver/cellserver/resp"
 )
 
-// This file lets a transaction of short calls and of commands on one key join a batch. A batch executes a connection's calls on
-// one shard in order, at one time and with no other command between them, which is all that EXEC
+// This file lets a transaction of short calls and of plain commands on keys join a batch. A batch executes a connection's calls on
+// one shard, or on tied shards, in order, at one time and with no other command between them, which is all that EXEC
 // promises. So if the whole transaction has arrived, nothing needs to be queued, and no shard taken.
 
 const (
@@ -21,8 +21,8 @@ const (
 type shortTransaction struct{ first, calls int }
 
 // addShortTransaction adds the transaction at the start of data, and returns its length. It returns 0
-// and leaves the batch as it was, unless all its commands are short calls or have one key, are on one
-// shard and fit into the batch. The connection must take short calls.
+// and leaves the batch as it was, unless all its commands are short calls or plain, are on one
+// slot in a cluster, and fit into the batch. The connection must take short calls.
 func (l *loop) addShortTransaction(b *batch, c *conn, data []byte) (n int) {
 	if !startsWithCommand(data, multiCommand) || l.ranStep || !l.takesShortTransaction(c) {
 		return 0
@@ -32,40 +32,49 @@ func (l *loop) addShortTransaction(b *batch, c *conn, data []byte) (n int) {
 	for before := 0; len(rest) != before && !startsWithCommand(rest, execCommand); {
 		before = len(rest)
 		if rest = l.addShortCalls(b, c, rest); len(rest) == before {
-			rest = rest[l.addOnOneKey(b, c, rest):]
+			rest = rest[l.addPlain(b, c, rest):]
 		}
 	}
 	calls := b.calls[first:]
 	if len(calls) > 0 && startsWithCommand(rest, execCommand) && l.areTogether(calls) {
 		b.transactions = append(b.transactions, shortTransaction{first, len(calls)})
-		b.staged, calls[0].beginsTransaction, c.last = true, true, l.server.short[shortExec]
+		b.staged, c.last = true, l.server.short[shortExec]
+		for i := range calls {
+			b.tieTo(&calls[0], calls[i].shard)
+			calls[i].beginsStep = i == 0
+		}
 		return len(data) - len(rest) + len(execCommand)
 	}
 	for i := range calls {
 		if calls[i].check != nil {
 			b.checks.RemoveLast()
 		}
-		calls[i].several, calls[i].check = nil, nil
+		calls[i].several, calls[i].check, calls[i].beginsStep = nil, nil, false
 	}
 	b.calls, b.words, b.requests = b.calls[:first], b.words[:words], b.requests[:requests]
 	b.furtherKeys, c.last = keys, last
 	return 0
 }
 
-// addOnOneKey adds the command at the start of data, and returns its length. It returns 0 unless that is a command
-// such as INCR or GET, which has one key and is certain to pass the gates.
-func (l *loop) addOnOneKey(b *batch, c *conn, data []byte) (n int) {
+// addPlain adds the command at the start of data, and returns its length. It returns 0 unless that is a command
+// such as INCR or MGET, which is plain and certain to pass the gates.
+func (l *loop) addPlain(b *batch, c *conn, data []byte) (n int) {
 	if len(b.calls) == cap(b.calls) {
 		return 0
 	}
 	cmd, words, n := l.lookAhead(c, data)
-	if cmd == nil || !cmd.isPlain() || cmd.Keys.First != cmd.Keys.Last || c.tracking.mayCache() {
+	if cmd == nil || !cmd.isPlain() || c.tracking.mayCache() {
 		return 0
 	}
 	key := l.server.shards.Key(c.db, words[cmd.Keys.First])
 	isAllowed := c.user.Unrestricted() || l.server.acl.Check(c.user, l.accessRequest(cmd, words)) == nil
 	if !isAllowed || !l.serves(key.Hash) {
 		return 0
+	}
+	for k, i := &cmd.Keys, cmd.Keys.First+cmd.Keys.Step; l.view != nil && i < k.End(len(words)); i += k.Step {
+		if !l.servesWith(c, l.server.shards.Hash(words[i]), key.Hash) {
+			return 0
+		}
 	}
 	l.ownWords = false
 	l.addKeyed(b, c, cmd, words, key)
@@ -99,10 +108,10 @@ func (l *loop) takesShortTransaction(c *conn) bool {
 	return c.user.Unrestricted() || c.user.MayUpdate(multi.aclID) && c.user.MayUpdate(exec.aclID)
 }
 
-// areTogether reports whether calls are on one shard and, in a cluster, on one slot.
+// areTogether reports whether calls may be in one transaction, which in a cluster has one slot.
 func (l *loop) areTogether(calls []call) bool {
 	for i := 1; i < len(calls); i++ {
-		if calls[i].shard != calls[0].shard || !l.servesWith(calls[0].conn, calls[i].key.Hash, calls[0].key.Hash) {
+		if !l.servesWith(calls[0].conn, calls[i].key.Hash, calls[0].key.Hash) {
 			return false
 		}
 	}
@@ -123,7 +132,7 @@ func (l *loop) finishTransactions(b *batch) {
 			head.Array(t.calls)
 		}
 		first := &b.calls[t.first]
-		first.reply, first.beginsTransaction = slices.Insert(first.reply, 0, head.Buf...), false
+		first.reply = slices.Insert(first.reply, 0, head.Buf...)
 		calls += t.calls
 		next := i + 1
 		if isUsersLast := next == len(b.transactions) || b.calls[b.transactions[next].first].conn.user != first.conn.user; isUsersLast {

@@ -26,7 +26,7 @@ func TestShortTransactionsAgreeWithGeneralPath(t *testing.T) {
 	queued := slices.Concat(usualForms, slices.Repeat([]string{"CL.CHECK u api 1", "CL.THROTTLE {u}7 999 1 60"}, 6),
 		[]string{"CL.THROTTLE a 15 0 600", "CL.THROTTLE a", "CL.CHECK u nothing 1", "EXISTS a", "MULTI", "DISCARD"},
 		slices.Repeat([]string{"INCR {u}n", "EXPIRE {u}n 60", "GET {u}n", "PTTL {u}n", "SET {u}n 5 NX", "INCR a", "SET {u}n x PX 0", "GET"}, 3),
-		[]string{"DEL {u}n", "MGET {u}n a", "RENAME {u}n {u}m", "OBJECT ENCODING {u}n", "CL.TAKE {u}7 999 1 60 1", "CL.USAGE u"})
+		[]string{"DEL {u}n", "MGET {u}n a", "MSET {u}n 1 {u}m 2", "MSET {u}n 1 b", "RENAME {u}n {u}m", "OBJECT ENCODING {u}n", "CL.TAKE {u}7 999 1 60 1", "CL.USAGE u"})
 	between := []string{
 		"WATCH {u}7", "CL.THROTTLE {u}7 999 1 60", "DEL a", "CL.ASSIGN u BLOCK", "CL.UNASSIGN u ALL", "SELECT 2", "EXEC", "FLUSHALL",
 		"AUTH app x", "AUTH nomulti x", "AUTH noexec x", "AUTH noincr x", "RESET", "RESET", "RESET", "RESET",

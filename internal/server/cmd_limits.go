@@ -56,8 +56,9 @@ func answerAll(s *Server, c *call, w *resp.Writer) {
 	var decisions []gcra.Decision
 	var err error
 	switch e := s.shards.EngineOf(c.key); {
-	case c.several == nil:
-		decisions, err = decideInTurn(s, c)
+	case c.several == nil || !areInShard(s, c.several, c.shard):
+		var usual [usualLimits]gcra.Decision
+		decisions, err = decideInTurn(s, c, usual[:0])
 	case c.command.Has(command.Write):
 		decisions, err = e.ThrottleAll(c.several)
 	default:
@@ -75,17 +76,28 @@ func answerAll(s *Server, c *call, w *resp.Writer) {
 	}
 }
 
+func areInShard(s *Server, requests []engine.Request, shard int) bool {
+	for i := range requests {
+		if s.shards.OfHash(requests[i].Key.Hash) != shard {
+			return false
+		}
+	}
+	return true
+}
+
 // decideInTurn decides a call whose keys may be in several shards, all of which the caller holds. So it does each step for all
-// keys before the next step.
-func decideInTurn(s *Server, c *call) ([]gcra.Decision, error) {
-	requests, err := appendRequests(nil, s, c)
-	if err != nil {
-		return nil, err
+// keys before the next step. It uses the memory of buffer if that is large enough.
+func decideInTurn(s *Server, c *call, buffer []gcra.Decision) (decisions []gcra.Decision, err error) {
+	requests := c.several
+	if requests == nil {
+		if requests, err = appendRequests(nil, s, c); err != nil {
+			return nil, err
+		}
 	}
 	if err := engine.CheckKeys(requests); err != nil {
 		return nil, err
 	}
-	decisions, refused := make([]gcra.Decision, len(requests)), false
+	decisions, refused := append(buffer, make([]gcra.Decision, len(requests))...), false
 	for i := range requests {
 		r := &requests[i]
 		if err := s.shards.EngineOf(r.Key).Decide(r, &decisions[i]); err != nil {

@@ -50,9 +50,9 @@ func exec(l *loop, c *conn, _ [][]byte, w *resp.Writer) {
 		w.Error(errExecAborted)
 	default:
 		c.noteDecision()
-		shards := l.shardsOfTransaction(c, make([]int, 0, 8))
+		shards, needsLoops := l.shardsOfTransaction(c, make([]int, 0, 8))
 		l.ranStep = l.ranStep || len(shards) > 1
-		l.exclusively(shards, func() {
+		l.runStep(shards, needsLoops, func() {
 			hasChanged := l.watchedChanged(c)
 			l.unwatchHeld(c)
 			if hasChanged {
@@ -103,14 +103,14 @@ func (l *loop) runQueued(c *conn, transaction *transaction, w *resp.Writer) {
 	l.ranSlow = ranSlow
 }
 
-// shardsOfTransaction returns the shards that EXEC needs, in ascending order and each once. It uses
-// the memory of buffer if that is large enough.
-func (l *loop) shardsOfTransaction(c *conn, buffer []int) []int {
-	shards := buffer[:0]
+// shardsOfTransaction returns the shards that EXEC needs, in ascending order and each once, and whether
+// it needs the other loops stopped too. It uses the memory of buffer if that is large enough.
+func (l *loop) shardsOfTransaction(c *conn, buffer []int) (shards []int, needsLoops bool) {
+	shards = buffer[:0]
 	for _, queued := range c.multi.commands {
 		switch cmd := queued.command; cmd.Needs {
 		case command.AllShards:
-			return l.server.shards.All()
+			return l.server.shards.All(), true
 		case command.ItsKeys:
 			for i := cmd.Keys.First; i < cmd.Keys.End(len(queued.words)); i += cmd.Keys.Step {
 				shards = withShard(shards, l.server.shards.OfKey(queued.words[i]))
@@ -122,7 +122,7 @@ func (l *loop) shardsOfTransaction(c *conn, buffer []int) []int {
 			shards = withShard(shards, shard)
 		}
 	}
-	return shards
+	return shards, false
 }
 
 // withShard adds a shard to an ascending list, unless it is there.
@@ -163,7 +163,7 @@ func (t *watching) step(l *loop, words [][]byte, _ *resp.Writer, until time.Dura
 	}
 	for next := true; next; next = t.done < len(keys) && l.server.clock.Uptime() < until {
 		some := keys[t.done:min(len(keys), t.done+pieceLength)]
-		l.exclusively(l.shardsOfKeys(some, 1), func() {
+		l.withKeys(l.shardsOfKeys(some, 1), func() {
 			for _, key := range some {
 				l.watch(c, key)
 			}

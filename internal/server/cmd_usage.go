@@ -37,7 +37,7 @@ type usageTask struct {
 }
 
 func (t *usageTask) step(l *loop, words [][]byte, w *resp.Writer, until time.Duration) (done bool) {
-	l.exclusively(l.shardsOf(t.command, words), func() {
+	l.withKeys(l.shardsOf(t.command, words), func() {
 		for done = t.tally.Step(); !done && l.server.clock.Uptime() < until; {
 			done = t.tally.Step()
 		}

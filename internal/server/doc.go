@@ -33,9 +33,9 @@
 // So a shard's figures, hooks and eviction state are not its loop's: they are in its partition (package partition), which goes
 // with the shard's lock. Package maxmemory makes room in the partitions, and says what a full server has no room for (mem_undo.go).
 //
-// A command over several shards (DEL of many keys, RENAME, DBSIZE) takes the shards it needs and runs as one step, which is how it
-// stays as atomic as in Redis (loop.exclusively). Sending a part to each shard and adding up the answers would be cheaper, but other
-// clients could see half of the command done.
+// A call with keys in several shards (DEL of many keys, RENAME) ties those, and its batch locks them together, which is how it stays
+// as atomic as in Redis (call_tied.go). A command on the whole keyspace (DBSIZE) takes all shards and runs as one step
+// (loop.exclusively).
 //
 // EXEC is one step over the shards of its commands and of the watched keys. A script is one step over all shards, because the keys it
 // uses are known only while it runs. It runs on the loop of the client that called it, and may share its step with the

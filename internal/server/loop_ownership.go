@@ -38,12 +38,20 @@ func waitForShard(spins int) {
 }
 
 // exclusively runs step while nothing else uses any of the shards, so that it is one atomic step over all of them. It first
-// tells their engines the time. Only the loop itself may call it, between calls.
+// tells their engines the time. Only the loop itself may call it, between calls. A step over all shards also stops the other
+// loops, so it may use their connections, change the server's state and take long.
 //
 // If the loop already holds the shards for an outer step, that of EXEC or of a script, it just runs the inner one.
 func (l *loop) exclusively(shards []int, step func()) {
+	l.runStep(shards, len(shards) == l.server.shards.Count(), step)
+}
+
+// withKeys is exclusively for a step that uses only keys. It stops no loop, even if those keys are in all shards.
+func (l *loop) withKeys(shards []int, step func()) { l.runStep(shards, false, step) }
+
+func (l *loop) runStep(shards []int, stopsLoops bool, step func()) {
 	if l.holds == nil {
-		l.takeShards(shards, step)
+		l.takeShards(shards, stopsLoops, step)
 		return
 	}
 	for _, shard := range shards {
@@ -54,7 +62,7 @@ func (l *loop) exclusively(shards []int, step func()) {
 	step()
 }
 
-func (l *loop) takeShards(shards []int, step func()) {
+func (l *loop) takeShards(shards []int, stopsLoops bool, step func()) {
 	if l.refusing {
 		panic("server: a busy pass takes shards")
 	}
@@ -64,7 +72,7 @@ func (l *loop) takeShards(shards []int, step func()) {
 		l.holds[i] = true
 	}
 	before := l.server.logPosition()
-	l.hold(shards, func() {
+	l.hold(shards, stopsLoops, func() {
 		l.bookedTo = l.server.clock.Uptime()
 		l.advanceHeld()
 		l.stepped.Include(shard.Position{Stream: set.AtOnce(shards, step)})
@@ -90,16 +98,16 @@ func (l *loop) advanceHeld() {
 	}
 }
 
-// hold runs a step on the shards of l.holds. One over all shards also stops the other loops, so it may use
-// their connections, change the server's state and take long.
-func (l *loop) hold(shards []int, step func()) {
+// hold runs a step on the shards of l.holds.
+func (l *loop) hold(shards []int, stopsLoops bool, step func()) {
 	set := l.server.shards
-	if len(shards) == set.Count() {
+	if stopsLoops {
 		set.Exclusively(l.shard.Shard, shards, l.pause, step)
 		return
 	}
 	for i, wanted := range l.holds { // in ascending order
-		if wanted {
+		if wanted && !set.At(i).TryLock() {
+			l.published.ShardWaits.Add(1)
 			set.At(i).Lock()
 		}
 	}

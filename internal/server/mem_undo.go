@@ -39,7 +39,9 @@ func (l *loop) mayNeedRoom(c *call, e *engine.Engine) bool {
 	case c.check != nil:
 		return l.server.policies.MayNeedRoom(c.check)
 	case c.several != nil:
-		return slices.ContainsFunc(c.several, func(r engine.Request) bool { return e.MayNeedRoom(&r.Key, &r.Limit) })
+		return slices.ContainsFunc(c.several, func(r engine.Request) bool {
+			return l.server.shards.EngineOf(r.Key).MayNeedRoom(&r.Key, &r.Limit)
+		})
 	}
 	return true
 }

@@ -161,15 +161,28 @@ func (s *Set) AtOnce(shards []int, step func()) (offset int64) {
 // LogTogether gives the log the changes of the numbered shards, which the caller has, so that a crash
 // leaves all of them or none.
 func (s *Set) LogTogether(shards []int, nowNanos int64) {
-	journals := make([]*persistence.ShardLog, 0, 8)
+	if journals := s.appendJournals(make([]*persistence.ShardLog, 0, 8), shards); len(journals) > 0 {
+		persistence.AppendTogether(journals, nowNanos)
+	}
+}
+
+// LogAsOne runs steps on keys of the numbered shards, which the caller has, and logs their changes as those of
+// one shard: in the order of the steps, and with BeginStep on any of the shards beginning one on all.
+func (s *Set) LogAsOne(shards []int, nowNanos int64, steps func()) {
+	if journals := s.appendJournals(make([]*persistence.ShardLog, 0, 8), shards); len(journals) > 0 {
+		persistence.Join(journals, nowNanos, steps)
+	} else {
+		steps()
+	}
+}
+
+func (s *Set) appendJournals(journals []*persistence.ShardLog, shards []int) []*persistence.ShardLog {
 	for _, i := range shards {
 		if journal := s.shards[i].journal; journal != nil {
 			journals = append(journals, journal)
 		}
 	}
-	if len(journals) > 0 {
-		persistence.AppendTogether(journals, nowNanos)
-	}
+	return journals
 }
 
 // MayShareStep reports whether LogTogether would still keep a further step over all shards whole. The caller must have them.

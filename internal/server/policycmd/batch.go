@@ -2,8 +2,8 @@ package policycmd
 
 // This file lets the calls of a batch wait for memory together.
 
-// Announce says that a prepared call will follow. The caller has its shard, and calls the engine's
-// Preload and then the Service's before it changes a key.
+// Announce says that a prepared call will follow. The caller has its shards. For each, it calls
+// the engine's Preload and then the Service's before it changes a key.
 func (s *Service) Announce(c *Check) {
 	w, r := &s.workers[c.shard], c.whole
 	if r == nil {
@@ -11,7 +11,7 @@ func (s *Service) Announce(c *Check) {
 		return
 	}
 	for _, c := range r.checks {
-		w.announce(c)
+		s.workers[c.shard].announce(c)
 	}
 	if r.verb != MCheck { // its key may be in either table
 		w.shard.Engine().Announce(&r.ticket.records[0].key)
