@@ -123,7 +123,8 @@ func refusesChangesOnly(t *testing.T, client *redis.Client) {
 	}
 }
 
-// aofHas reports whether one of the AOF's files has a key's name.
+// aofHas reports whether one of the AOF's files has a key's name. A record has that in full unless the key
+// before it in the same write begins or ends alike.
 func aofHas(folder, key string) bool {
 	files, _ := filepath.Glob(filepath.Join(folder, "appendonlydir", "*")) // the pattern is valid
 	return slices.ContainsFunc(files, func(path string) bool {

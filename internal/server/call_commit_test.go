@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -69,13 +68,16 @@ func TestBlocksEndBetweenSteps(t *testing.T) {
 			}
 			s.rest()
 			files, _ := filepath.Glob(filepath.Join(dir, "*.incr.aof"))
-			written, err := os.ReadFile(slices.Max(files))
-			if keys := bytes.Count(written, []byte("part:")); err != nil || keys != steps*keysOfStep {
+			written, err := os.Stat(slices.Max(files))
+			if keys := len(changesIn(dir)); err != nil || keys != steps*keysOfStep {
 				t.Fatalf("%s: the AOF has %d keys: %v", name, keys, err)
 			}
-			for block := range bytes.SplitSeq(written, []byte("#cellserver ")) {
-				if keys := bytes.Count(block, []byte("part:")); keys%keysOfStep != 0 {
-					t.Errorf("%s: a block has %d keys, where each step has %d", name, keys, keysOfStep)
+			for size := written.Size(); size > 0; size -= 50_000 { // less than half a step
+				if err := os.Truncate(slices.Max(files), size); err != nil {
+					t.Fatal(err)
+				}
+				if keys := len(changesIn(dir)); keys%keysOfStep != 0 {
+					t.Fatalf("%s: %d bytes have %d keys, where each step has %d", name, size, keys, keysOfStep)
 				}
 			}
 		})

@@ -2,9 +2,6 @@ package server
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/cellserver/cellserver/internal/slot"
@@ -56,15 +53,4 @@ func TestAcknowledgedKeysAreInAOF(t *testing.T) {
 			})
 		})
 	}
-}
-
-// countInAOF returns how often the AOF's files name a key.
-func countInAOF(s *Server, key string) (count int) {
-	c := s.config()
-	paths, _ := filepath.Glob(filepath.Join(c.Dir, c.AppendDirname, "*")) // the pattern is valid
-	for _, path := range paths {
-		content, _ := os.ReadFile(path) // a rewrite may have removed it
-		count += strings.Count(string(content), key)
-	}
-	return count
 }

@@ -153,7 +153,7 @@ func TestTornLogIsToldOf(t *testing.T) {
 		t.Fatal(err)
 	}
 	folder := filepath.Join(s.config().Dir, s.config().AppendDirname)
-	file, err := os.OpenFile(filepath.Join(folder, "appendonly.aof.1.incr.aof"), os.O_WRONLY|os.O_APPEND, 0)
+	file, err := os.OpenFile(filepath.Join(folder, "appendonly.aof.2.incr.aof"), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +162,7 @@ func TestTornLogIsToldOf(t *testing.T) {
 	}
 	file.Close()
 	told := startWithLogFile(t, s)
-	if want := "appendonly.aof.1.incr.aof ends in the middle of a command: its last 10 bytes are cut off\n"; !strings.Contains(told, want) {
+	if want := "appendonly.aof.2.incr.aof ends in the middle of a command: its last 10 bytes are cut off\n"; !strings.Contains(told, want) {
 		t.Errorf("%q is not in the log: %s", want, told)
 	}
 }
@@ -217,8 +217,10 @@ func TestDamagedLogStopsTheStart(t *testing.T) {
 	for i := range 50 {
 		c.run(fmt.Sprintf("CL.THROTTLE k%d 15 1 3600", i))
 	}
+	killed := *s.config()
+	killed.Dir = copyOfDir(t, killed.Dir)
 	stopServer(t, s)
-	files, err := filepath.Glob(filepath.Join(s.config().Dir, s.config().AppendDirname, "*.incr.aof"))
+	files, err := filepath.Glob(filepath.Join(killed.Dir, killed.AppendDirname, "*.incr.aof"))
 	if err != nil || len(files) == 0 {
 		t.Fatal("no increments: ", err)
 	}
@@ -231,7 +233,7 @@ func TestDamagedLogStopsTheStart(t *testing.T) {
 	if err := os.WriteFile(files[0], content, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := startFails(t, *s.config()); !strings.Contains(err.Error(), filepath.Base(files[0])) {
+	if err := startFails(t, killed); !strings.Contains(err.Error(), filepath.Base(files[0])) {
 		t.Error("without the file's name:", err)
 	}
 }

@@ -50,7 +50,7 @@ func copyOfDir(t *testing.T, dir string) string {
 }
 
 // TestStringsOutlastRestart from a snapshot, and from the base and the increment of a log. Redis loads
-// the same files.
+// the files that a stop leaves.
 func TestStringsOutlastRestart(t *testing.T) {
 	parallel(t)
 	for _, appendOnly := range []string{"no", "yes"} {
@@ -62,8 +62,10 @@ func TestStringsOutlastRestart(t *testing.T) {
 		storeEveryKind(c, "b:")
 		want := allKeys(c)
 		mustRun(c, "SAVE")
-		dir := copyOfDir(t, s.config().Dir)
-		c = dial(t, restart(t, s))
+		killed := copyOfDir(t, s.config().Dir)
+		stopServer(t, s)
+		dir := s.config().Dir
+		c = dial(t, startServer(t, func(c *Config) { c.Dir, c.StrictLoad, c.AppendOnly = killed, true, appendOnly == "yes" }))
 		hasKeys(c, want)
 		expectField(c, "persistence", "rdb_last_load_keys_expired", "0")
 		if got := c.run("CL.ACQUIRE a:permits 2 1000 c"); len(want) != 20 || !strings.HasPrefix(got, "[1 2 2 ") {

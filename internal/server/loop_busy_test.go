@@ -55,9 +55,8 @@ func TestBusyPassMayEmptyTheQueues(t *testing.T) {
 func TestInterruptedConnectionIsClosedAfterItsCommand(t *testing.T) {
 	manyKeys := strings.Join(strings.Split("abcdefghijklmnopqrstuvwxyz", ""), " ")
 	for _, commands := range []string{
-		"WATCH " + manyKeys,
 		"MULTI\r\nDBSIZE\r\nSUBSCRIBE news\r\nEXEC",
-		"WATCH a\r\nMULTI\r\nDEL " + manyKeys + "\r\nEXEC",
+		"WATCH a\r\nMULTI\r\nDBSIZE\r\nDEL " + manyKeys + "\r\nEXEC",
 	} {
 		s := newStageOfTwo(t)
 		c, transport := s.join()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -43,18 +44,13 @@ func TestFilesOfMoreDatabases(t *testing.T) {
 	}
 }
 
-// TestFlushAllOfFewDatabases: the log of a server with few databases names no others, so that Redis reads it with as few.
+// TestFlushAllOfFewDatabases: the log of a server with few databases names no others.
 func TestFlushAllOfFewDatabases(t *testing.T) {
 	parallel(t)
 	s := startServer(t, func(c *Config) { c.AppendOnly, c.AppendFsync, c.Databases = true, "always", 2 })
 	dialogue{{"CL.THROTTLE k 15 1 3600", "[0 16 15 -1 3600]"}, {"FLUSHALL", "OK"}}.run(t, dial(t, s))
-	files, err := filepath.Glob(filepath.Join(s.config().Dir, "appendonlydir", "*.incr.aof"))
-	if err != nil || len(files) != 1 {
-		t.Fatal(files, err)
-	}
-	content, err := os.ReadFile(files[0])
-	if err != nil || strings.Contains(string(content), "SELECT\r\n$1\r\n2\r\n") || !strings.Contains(string(content), "SELECT\r\n$1\r\n1\r\n") {
-		t.Errorf("%v: %q", err, content)
+	if got := changesInAOF(s); !slices.Equal(got, []string{"store 0 k", "flush 0", "flush 1"}) {
+		t.Errorf("the AOF has %q", got)
 	}
 }
 
@@ -221,15 +217,8 @@ func TestSecondSignalChangesNothing(t *testing.T) {
 func TestFlushAllInACluster(t *testing.T) {
 	s := startCluster(t, 1, 0, func(c *Config) { c.AppendOnly = true })[0]
 	dialogue{{"SET gone 1", "OK"}, {"FLUSHALL", "OK"}, {"SET kept 1", "OK"}}.run(t, dial(t, s))
-	s = restart(t, s)
-	dial(t, s).expect("DBSIZE", "1")
-	files, _ := filepath.Glob(filepath.Join(s.config().Dir, "appendonlydir", "*.incr.aof"))
-	var flushes int
-	for _, file := range files {
-		content, _ := os.ReadFile(file)
-		flushes += strings.Count(string(content), "FLUSHDB")
+	if got := changesInAOF(s); !slices.Equal(got, []string{"store 0 gone", "flush 0", "store 0 kept"}) {
+		t.Errorf("the AOF has %q", got)
 	}
-	if flushes != 1 {
-		t.Errorf("%q have FLUSHDB %d times, want once", files, flushes)
-	}
+	dial(t, restart(t, s)).expect("DBSIZE", "1")
 }

@@ -135,12 +135,12 @@ func TestEndWhileLoading(t *testing.T) {
 	})
 }
 
-// filesOf returns names and contents of all files in a folder and those below.
+// filesOf returns names and contents of all files in a folder and those below, except for the lock.
 func filesOf(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder
 	err := filepath.WalkDir(dir, func(path string, entry os.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
+		if err != nil || entry.IsDir() || entry.Name() == vfs.LockFileName {
 			return err
 		}
 		content, err := os.ReadFile(path)
