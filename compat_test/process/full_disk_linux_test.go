@@ -123,6 +123,34 @@ func refusesChangesOnly(t *testing.T, client *redis.Client) {
 	}
 }
 
+// TestLittleRoom: status warns while everything still works, and the server rewrites so soon that no write fails.
+func TestLittleRoom(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	p := harness.Start(t, "--appendonly", "yes", "--save", "", "--dir", t.TempDir())
+	client := harness.GoRedis(t, p, nil)
+	warns := func() bool {
+		_, out, _ := harness.ExitCode(t, "status", "--url", "redis://"+p.Address)
+		return strings.Contains(out, "of room in its dir")
+	}
+	limitFiles(t, p, 1536<<10)
+	harness.WaitFor(t, "status warns", warns)
+	for range 3 {
+		before := harness.InfoNumber(t, client, "aof_rewrites")
+		for range 50 { // just over three quarters of the least allowance
+			if err := client.Set(t.Context(), "k", strings.Repeat("v", 16000), 0).Err(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		harness.WaitFor(t, "the AOF is rewritten", func() bool { return harness.InfoNumber(t, client, "aof_rewrites") > before })
+	}
+	limitFiles(t, p, unix.RLIM_INFINITY)
+	harness.WaitFor(t, "the warning ends", func() bool { return client.Ping(t.Context()).Err() == nil && !warns() })
+	if p.Kill(); strings.Contains(p.Stdout, "Error writing") {
+		t.Error(p.Stdout)
+	}
+}
+
 // aofHas reports whether one of the AOF's files has a key's name. A record has that in full unless the key
 // before it in the same write begins or ends alike.
 func aofHas(folder, key string) bool {

@@ -110,7 +110,7 @@ func (f *Facts) checkRoom() *Problem {
 		return nil
 	}
 	const mb = 1 << 20
-	return &Problem{Kind: "disk_space", Page: "docs/operate/persistence.md#disk-size",
+	return &Problem{Kind: "disk_space", Page: "docs/operate/persistence.md#disk-size", AllowsRestart: true,
 		Text:   fmt.Sprintf("has %d MB of room in its dir, and may need %d MB to replace its files.", f.Disk.FreeBytes/mb, (f.Disk.NeededBytes+mb-1)/mb),
 		Remedy: "Enlarge its volume, or delete files that are not the server's."}
 }

@@ -12,7 +12,7 @@ type Problem struct {
 
 	Command string `json:"command,omitempty"` // for a shell; the remedy says when to run it
 
-	// AllowsRestart says that a rolling restart may go on, although other problems of this kind hold it up.
+	// AllowsRestart says that a rolling restart may go on, although status would otherwise hold it up for this kind.
 	AllowsRestart bool `json:"allows_restart,omitempty"`
 }
 
