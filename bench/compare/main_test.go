@@ -107,7 +107,7 @@ func TestModesMiniature(t *testing.T) {
 	}{
 		{"throughput -seconds 0.02 -depths 1,16 -form short-lived -baseline " + binary, 2 * (2 + 4 + 2 + 3)},
 		{"shapes -seconds 0.02", len(shapes) * (2 + 2 + 2 + 1)},
-		{"shapes -seconds 0.005 -bare -traffic ../traffic", 14 * (2 + 2 + 2 + 1)},
+		{"shapes -seconds 0.005 -bare -traffic ../traffic", 20 * (2 + 2 + 2 + 1)},
 		{"shapes -seconds 0.02 -traffic ../traffic/commands -rows get,set-16000 -depths 2 -baseline " + binary, 2 * (2 + 3 + 2 + 3)},
 		{"deployed -seconds 0.02 -rows user,replica,all,check", 2 + 7 + 2 + 4},
 		{"shards -seconds 0.02 -counts 3 -depths 16 -references one", 3*(2+3+2+6) + 2 + 2 + 2 + 2},
