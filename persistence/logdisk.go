@@ -210,6 +210,9 @@ func (d *disk) outdate() {
 	d.assertIncrement()
 	if d.file != nil && d.sync() == nil {
 		d.closeIncrement()
+		if d.rewrite != nil {
+			d.rewrite.doomed = ErrSwapped // which is no fault of the disk
+		}
 	}
 	d.waiting = true
 }

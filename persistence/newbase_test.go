@@ -112,3 +112,17 @@ func TestFailedStartOfRewriteLeavesNoFile(t *testing.T) {
 		}
 	}
 }
+
+// A full resync ends a replica's rewrite. Nothing is wrong with the disk then, so the next may begin at once.
+func TestResyncDuringARewriteIsNoFailure(t *testing.T) {
+	s, _ := blocks(t, 1)
+	r, err := s.log.Rewrite(RDBHeader{})
+	must(t, err)
+	s.log.StartOver()
+	if err := r.Finish(nil); err != ErrSwapped || s.log.Err() != nil || s.log.Stats().LastRewriteFail != nil || !s.log.RewriteDue(s.now) {
+		t.Errorf("the rewrite ends with %v, and the log has %v and %+v", err, s.log.Err(), s.log.Stats())
+	}
+	must(t, s.rewrite())
+	got, _ := s.reload()
+	sameState(t, got, s.state)
+}

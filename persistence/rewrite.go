@@ -9,8 +9,8 @@ import (
 // ErrRewriting is returned for a second rewrite at the same time, in Redis's words.
 var ErrRewriting = errors.New("ERR Background append only file rewriting already in progress")
 
-// ErrSwapped ends a rewrite during which databases were swapped, because the walk has visited some keys before the swap and
-// others after it. The rewrite has to be started again.
+// ErrSwapped ends a rewrite during which databases were swapped or replaced, because the walk has visited some keys before
+// that and others after it. The rewrite has to be started again.
 var ErrSwapped = errors.New("databases were exchanged during the rewrite")
 
 // startingIncrementBytes is how much longer than the base the increments may be after a rewrite or a start,

@@ -94,12 +94,11 @@ func TestRestartedReplicaIsNotAlwaysComplete(t *testing.T) {
 			c.stop(c.nodes[1:]...)
 			c.stop(c.nodes[0])
 		},
-		"its files are gone": func(c *testCluster) {
+		"its AOF is gone": func(c *testCluster) {
 			c.stop(c.nodes...)
 			for _, n := range c.nodes[1:] {
-				if err := n.disk.Remove(n.config.Path("appendonlydir/appendonly.aof.manifest")); err != nil {
-					c.t.Fatal(err)
-				}
+				snapshot := n.config.Path("dump.rdb")
+				n.replaceFiles(map[string][]byte{snapshot: n.readFiles()[snapshot]})
 			}
 		},
 		"the master has run since": func(c *testCluster) {
