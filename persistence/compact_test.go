@@ -160,6 +160,19 @@ func TestKeysSurviveSharing(t *testing.T) {
 	sameState(t, inBatches.state, s.state)
 }
 
+func TestEachBlockNamesItsDatabase(t *testing.T) {
+	s := openShop(t, onDisk(vfstest.NewDisk(1)), Settings{Policy: Always})
+	for i := range 2 * splitBlockBytes / 1000 {
+		s.set(7, fmt.Sprint(i, strings.Repeat("k", 1500), i), later)
+	}
+	must(t, s.pass())
+	if counts := recordsOfBlocks(t, s.file(firstIncrement)); len(counts) < 3 {
+		t.Fatalf("the blocks have %d records", counts)
+	}
+	got, _ := s.reload()
+	sameState(t, got, s.state)
+}
+
 // TestOwnTornTail cuts a log of ours anywhere, and puts zeros in place of its end: whole blocks are loaded, and
 // the log goes on.
 func TestOwnTornTail(t *testing.T) {
