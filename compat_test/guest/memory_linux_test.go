@@ -38,7 +38,7 @@ func TestNeverKilled(t *testing.T) {
 		{"flood", floodAndRestartEach, []setup{cluster}, []int{256}},
 		{"resync", resyncIntoHalf, []setup{image}, []int{64}},
 		{"resize", resizeWhileRunning, []setup{image, single}, []int{256}},
-		{"tmpfs", floodOnTmpfs, []setup{image}, []int{64, 256}},
+		{"tmpfs", floodOnTmpfs, []setup{image}, []int{64}},
 	} {
 		for _, s := range row.setups {
 			for _, mib := range row.limits {

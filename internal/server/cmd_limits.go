@@ -97,7 +97,7 @@ func decideInTurn(s *Server, c *call, buffer []gcra.Decision) (decisions []gcra.
 	if err := engine.CheckKeys(requests); err != nil {
 		return nil, err
 	}
-	decisions, refused := append(buffer, make([]gcra.Decision, len(requests))...), false
+	decisions, refused := slices.Grow(buffer, len(requests))[:len(requests)], false
 	for i := range requests {
 		r := &requests[i]
 		if err := s.shards.EngineOf(r.Key).Decide(r, &decisions[i]); err != nil {
