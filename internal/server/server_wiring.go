@@ -53,7 +53,7 @@ func (s *Server) makeStore() *storage.Store {
 		FollowsInCluster:   s.followsInCluster,
 		HasCopiesInCluster: s.hasCopiesInCluster,
 		SnapshotPlace:      s.snapshotPlace,
-		GuardsReplicas:     s.recordsOffset,
+		RecordsOffset:      s.recordsOffset,
 		WatchRollback:      s.replicas.guard.watch,
 		RevisionOfFiles: func(loaded revision.Revision, hasKeys bool) revision.Revision {
 			return s.member.RevisionOfFiles(loaded, hasKeys)

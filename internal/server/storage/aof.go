@@ -80,7 +80,7 @@ func (s *Store) openAOF(c *config.Config, found *persistence.Loaded) (aof *persi
 	} else if s.alone.Load() != nil {
 		aof.RecordRevisionsAlone(s.revision, s.revisionOfWrite)
 	}
-	if s.GuardsReplicas() {
+	if s.RecordsOffset() {
 		aof.RecordOffset(s.Stream.Offset())
 	}
 	return aof, nil

@@ -53,8 +53,8 @@ type Options struct {
 	RevisionOfFiles func(loaded revision.Revision, hasKeys bool) revision.Revision
 	// SnapshotPlace returns what a snapshot that begins now records of the replication stream.
 	SnapshotPlace func() persistence.StreamPlace
-	// GuardsReplicas reports whether the AOF has to record the replication offset.
-	GuardsReplicas func() bool
+	// RecordsOffset reports whether the AOF has to record the replication offset.
+	RecordsOffset func() bool
 	// WatchRollback gets the replication offset in the files that a master has loaded.
 	WatchRollback func(offset int64)
 }

@@ -66,7 +66,7 @@ func newFixture(t *testing.T, disk *vfstest.Disk, lines ...string) *fixture {
 			}
 		},
 		Closing:   func() error { return nil },
-		IsReplica: no, FollowsInCluster: no, GuardsReplicas: no,
+		IsReplica: no, FollowsInCluster: no, RecordsOffset: no,
 		RevisionOfFiles: func(loaded revision.Revision, _ bool) revision.Revision { return loaded },
 		SnapshotPlace:   func() persistence.StreamPlace { return f.place },
 		WatchRollback:   func(offset int64) { f.watched = append(f.watched, offset) },
