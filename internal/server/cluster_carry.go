@@ -134,7 +134,7 @@ func (s *Server) forgetSlots(slots []int, may func(view *cluster.View, slot int)
 // forgotten the keys. A replica that does not follow closely is not waited for, but it is an error if fewer than sync-replicas have the keys.
 func (s *Server) awaitCopy() error {
 	required := s.config().SyncReplicas
-	online, have := s.replicas.reached(0, false), 0
+	online, have := s.replicas.online(), 0
 	if online > 0 {
 		offset := s.streamedUntil()
 		s.replicas.asked.Store(true)

@@ -111,9 +111,8 @@ func (l *loop) acknowledge(c *conn, value []byte, further [][]byte) {
 		return
 	}
 	r, all := c.replica, &l.server.replicas
-	r.hasAcked = true
 	all.mu.Lock()
-	r.acked = max(r.acked, offset)
+	r.acked, r.hasAcked = max(r.acked, offset), true
 	if len(further) > 1 && argv.Is(further[0], "FACK") {
 		if saved, ok := resp.ParseRedisInt(further[1]); ok {
 			r.saved = max(r.saved, saved)

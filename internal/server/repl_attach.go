@@ -10,7 +10,7 @@ import (
 // introduces makes sure that there is something to keep what the connection says as a replica.
 func (c *conn) introduces() {
 	if c.replica == nil {
-		c.replica = &replica{conn: c, ip: c.peerIP()}
+		c.replica = &replica{conn: c, ip: c.peerIP(), saved: -1}
 	}
 }
 

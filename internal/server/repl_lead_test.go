@@ -82,7 +82,7 @@ func TestRedisCLIFollows(t *testing.T) {
 		_ = watching.Process.Kill()
 		_ = watching.Wait() // says that it was killed
 	}()
-	eventually(t, "it follows", func() bool { return s.replicas.reached(0, false) == 1 })
+	eventually(t, "it follows", func() bool { return s.replicas.online() == 1 })
 	master.run("SET new 1900000000000000000")
 	seen := make([]byte, 0, 4<<10)
 	for !strings.Contains(string(seen), `"SET","new"`) {
@@ -285,8 +285,18 @@ func TestWaitForDisks(t *testing.T) {
 		if got := c.run("WAITAOF 1 0 0"); got != "[1 0]" {
 			t.Errorf("without replicas: %s", got)
 		}
-		follows(t, replica, address(s))
+		early := dial(t, s) // it waits for offset 0, since the key will come with the copy
+		early.send(encode("WAITAOF", "0", "1", "0"))
+		eventually(t, "it waits", func() bool { return strings.Contains(c.run("CLIENT LIST"), "cmd=waitaof") })
 		follows(t, lazy, address(s))
+		time.Sleep(3 * time.Second)
+		if list := c.run("CLIENT LIST"); !strings.Contains(list, "flags=b") {
+			t.Errorf("a replica without a log has ended the wait:\n%s", list)
+		}
+		follows(t, replica, address(s))
+		if got, aof := early.read().String(), replica.store.AOF(); got != "[1 1]" || !aof.IsSynced(aof.Position()) {
+			t.Errorf("with a replica that has a copy: %s, and its log is on disk: %t", got, aof.IsSynced(aof.Position()))
+		}
 		for range 3 {
 			c.run("CL.THROTTLE k 5 1 100")
 			if got := c.run("WAITAOF 1 1 0"); got != "[1 1]" {
@@ -518,10 +528,10 @@ func TestReplicaFallsBehind(t *testing.T) {
 	})
 	f := newFakeReplica(t, s)
 	f.attach()
-	eventually(t, "it is online", func() bool { return s.replicas.reached(0, false) == 1 })
+	eventually(t, "it is online", func() bool { return s.replicas.online() == 1 })
 	c := dial(t, s)
 	calls, most := strings.Repeat(encode("CL.THROTTLE", strings.Repeat("k", 1000), "1000000", "1", "1"), 1000), int64(0)
-	for s.replicas.reached(0, false) == 1 {
+	for s.replicas.online() == 1 {
 		c.send(calls)
 		for range 1000 {
 			c.reply()

@@ -29,7 +29,7 @@ type replica struct {
 
 	follows   bool // it has asked for the stream, or for a copy, and gets nothing else from now on
 	neverAcks bool // it came with SYNC
-	hasAcked  bool // it has said how far it is, so it has read the whole copy
+	hasAcked  bool // it has said how far it is, so it has read the whole copy; set under replicas.mu
 	streams   bool // it has its copy, and gets the stream
 	stalled   bool // its peer has to read before more can be written
 
@@ -45,7 +45,7 @@ type replica struct {
 	port  int64
 	phase phase
 	acked int64 // offset up to which it has the stream
-	saved int64 // offset up to which its log has the stream on disk
+	saved int64 // offset up to which its log has the stream on disk; -1: not even the copy
 }
 
 // hearsOfReclaimed reports whether the replica needs a DEL for each dead key that its master reclaims.
@@ -150,7 +150,19 @@ func (r *replicas) good(nowNanos int64, maxLag time.Duration) (n int) {
 	return n
 }
 
-// reached returns how many replicas have the stream up to an offset: in memory, or in a log on disk.
+// online returns how many replicas have been sent their copy.
+func (r *replicas) online() (n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, one := range r.list {
+		if one.phase == isOnline {
+			n++
+		}
+	}
+	return n
+}
+
+// reached returns how many replicas have said that they have the stream up to an offset: in memory, or in a log on disk.
 func (r *replicas) reached(offset int64, onDisk bool) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -159,7 +171,7 @@ func (r *replicas) reached(offset int64, onDisk bool) (n int) {
 		if onDisk {
 			has = one.saved
 		}
-		if one.phase == isOnline && has >= offset {
+		if one.phase == isOnline && one.hasAcked && has >= offset {
 			n++
 		}
 	}

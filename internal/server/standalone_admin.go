@@ -27,7 +27,7 @@ func (c *conn) isShared() bool { return c.standalone && len(c.loop.view.Nodes())
 // checkSharedShutdown returns why SHUTDOWN is refused to such a client, or nil.
 func (l *loop) checkSharedShutdown() error {
 	s := l.server
-	return s.request(lifecycle.SharedShutdown{LacksReplica: s.replicas.reached(0, false) < len(l.view.Replicas(l.view.Self.ID))})
+	return s.request(lifecycle.SharedShutdown{LacksReplica: s.replicas.online() < len(l.view.Replicas(l.view.Self.ID))})
 }
 
 // checkSharedConfig refuses settings with which this node and the others, which are taken to have the

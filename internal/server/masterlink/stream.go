@@ -48,6 +48,7 @@ type replayer struct {
 
 func newReplayer(f *Follower, k *Link, stream *replication.Link) *replayer {
 	r := &replayer{follower: f, link: k, stream: stream, leftOut: f.Stream.LeftOut()}
+	r.onDisk, r.writing.offset = -1, -1 // a copy at offset 0 has yet to be written too
 	r.sink = &shard.Sink{Set: f.Shards, LimitsOnly: f.Config().LimitsOnly, PutBackNanos: f.putBackNanos.Load()}
 	r.applier = persistence.NewApplier(f.Config().Databases, r.sink, r.heed)
 	r.applier.ChangeScripts = f.Scripts.Apply
@@ -97,8 +98,8 @@ func (r *replayer) apply() (err error) {
 	return err
 }
 
-// saved returns the offset up to which the server's log has the stream on disk, or -1 if there is no log. It finds out step by step: what
-// the shards have for the log now is asked about the next time.
+// saved returns the offset up to which the server's log has the stream on disk, or -1 if it lacks the keys that came before the stream.
+// It finds out step by step: what the shards have for the log now is asked about the next time.
 func (r *replayer) saved() int64 {
 	f := r.follower
 	aof := f.AOF()
