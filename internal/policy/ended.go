@@ -52,7 +52,7 @@ func emptyAt(l *Limit, lastUse int64) int64 {
 	case l.Rule.Count == 0:
 		return lastUse
 	}
-	return lastUse + refillNanos(l.Rule)/nanosPerMilli
+	return lastUse + int64(float64(l.Rule.Burst)*float64(l.Rule.Period.Milliseconds())/float64(l.Rule.Count))
 }
 
 // LastEnd returns when a temporary plan, or a temporary override of that limit, last ended, in Unix ns, or 0 if there is no note.

@@ -30,9 +30,7 @@ type Limit struct {
 	Lease   time.Duration // of a place, if the limit is Concurrent
 	Counter []byte        // names the counter in a ticket: KeySuffix without the policy, or a call's rule
 
-	// These come from Set.Succeed, and are 0 in an override.
-	Since int64 // when the line got its counter, or else when the server started, in Unix ns
-	Cut   Cut
+	Edit Edit // from Set.Succeed; an override has none
 }
 
 // NoIndex is the Index of a limit that is in no policy.

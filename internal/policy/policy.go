@@ -35,7 +35,6 @@ type Policy struct {
 	BanSuffix string
 	// Concurrent says that its limits are on requests in flight. Otherwise none is.
 	Concurrent bool
-	CutUntil   int64            // the latest Until of its lines' Cuts
 	memory     []unsafe.Pointer // the cache lines that a decision by Limits reads
 
 	Name      string

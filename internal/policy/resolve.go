@@ -153,7 +153,7 @@ func (r *Resolver) remember(d derivation, l *Limit) *Limit {
 func (l *Limit) setRule(text string) bool {
 	rule, err := notation.ParseInPolicy(text)
 	l.Rule, l.IsOverride = rule, true
-	l.Since, l.Cut = 0, Cut{}
+	l.Edit = Edit{}
 	return err == nil && rule.Concurrent == l.Concurrent
 }
 

@@ -126,7 +126,7 @@ func (m *mover) read(c *change, key []byte) (s source, ok bool) {
 	if err != nil {
 		return s, false
 	}
-	changedAt := max(last.Since, m.as.LastEnd(c.to, m.Now))
+	changedAt := max(last.Edit.At, m.as.LastEnd(c.to, m.Now))
 	isPastChange := !wasInForce && !mayStillCount && 0 < changedAt && changedAt < m.Now
 	if isPastChange && limitstate.MayDateFrom(&s.limit, changedAt, m.Now, m.Now+int64(standing.FullNanos)) {
 		if s.count.At = changedAt; !limit.Window {

@@ -37,9 +37,6 @@ func (s *Service) catchUp(w *worker, c *Check, as policy.Assignments) (hasChange
 		if !l.Concurrent && (c.hasStrayTopUp || !c.engine.Live(*key)) {
 			m.move(&changed)
 		}
-		if l.Cut.Until > m.Now && w.debts.mayCut(key, l.Cut, m.Now) {
-			m.cut(&changed, l.Cut.At)
-		}
 		var endedAt int64
 		if endedAt, m.as = m.as.TakeCut(l.Limit, m.Now); endedAt != 0 && !l.Rule.Window && !l.Concurrent {
 			m.cut(&changed, endedAt)

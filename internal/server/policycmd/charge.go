@@ -28,7 +28,6 @@ func (s *Service) Charge(call Call, out *resp.Writer) error {
 			debit(e, &c.requests[i], s.lateQuantity(c, i, c.requests[i].Quantity, c.age), c.age, &c.decisions[i])
 		})
 	}
-	w.debts.note(c)
 	w.counterChanges += e.ChangeCount() - before
 	w.conclude(checks, &v)
 	writeReply(out, &v, checks)

@@ -196,7 +196,6 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 			limits, planAssigned, c.hasUnknown = choice.Limits, choice.PlanAssigned, c.hasUnknown || choice.Unknown
 			c.hasStrayTopUp, c.hasCut = c.hasStrayTopUp || choice.HasStrayTopUp, c.hasCut || choice.HasDueCut
 		}
-		c.hasCut = c.hasCut || p.policy.CutUntil > c.engine.Now()
 		if len(c.limits)+len(limits) > engine.MaxLimits {
 			return engine.ErrTooManyLimits
 		}

@@ -60,7 +60,6 @@ type worker struct {
 	request     Request // the same, of triples
 	noted       *loaded // the file whose suffixes the engine has been told
 	siblings    siblings
-	debts       debts
 
 	counterChanges uint64 // the engine's changes that decisions have made
 

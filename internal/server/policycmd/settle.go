@@ -36,7 +36,6 @@ func (s *Service) settle(w *worker, r *Request, v *verdict, state ticketState) e
 				c.write(i, func() { debit(c.engine, req, s.lateQuantity(c, i, further, t.age), t.age, d) })
 			}
 		}
-		s.workers[c.shard].debts.note(c)
 	}
 	w.conclude(r.checks, v)
 	w.tickets[[...]ticketEvent{unknown: ticketCharged, open: ticketSettled, settled: ticketRepeated}[state]].Add(1)
