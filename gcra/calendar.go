@@ -41,6 +41,10 @@ type Calendar struct {
 	// FirstSecond, below 86,400, is the time of that day at which a Month begins, as the zone's clocks show it.
 	FirstSecond int
 
+	// FixedEnd, unless 0, is the end of the period of every instant before it, in Unix ns. It keeps a count
+	// in its month while the month's beginning moves.
+	FixedEnd int64
+
 	// Cache, if set, answers in End's place. It must return what End does without it.
 	Cache interface{ End(now int64) int64 }
 }
@@ -76,6 +80,9 @@ func (c *Calendar) AppendBeginning(b []byte) []byte {
 // reach the next period's beginning, also where they skip or repeat it. Both times are Unix
 // nanoseconds, and an end past the year 2262 is math.MaxInt64.
 func (c *Calendar) End(now int64) int64 {
+	if now < c.FixedEnd && c.FixedEnd != 0 {
+		return c.FixedEnd
+	}
 	if c.Cache != nil {
 		return c.Cache.End(now)
 	}

@@ -133,6 +133,18 @@ func (e *Engine) DebitLate(key *Key, limit *gcra.Limit, quantity, ageNanos int64
 	return nil
 }
 
+// RaiseBucket gives a bucket what is left of tokens that it had used at an earlier time, to the nanosecond. It returns false,
+// and changes nothing, if the bucket lacks more than that. No ranking or count of calls has those tokens.
+func (e *Engine) RaiseBucket(key *Key, limit *gcra.Limit, used, atNanos int64) (isRaised bool) {
+	var then gcra.Decision
+	_, stored, err := e.lookUp(key)
+	if err != nil || gcra.Debit(atNanos, atNanos, limit, used, &then) != nil || then.TAT <= max(stored, e.now) {
+		return false
+	}
+	e.StoreLeveled(*key, then.TAT, e.levelAfter(limit, &then))
+	return true
+}
+
 // Schedule applies one CL.SCHEDULE call. gcra.Schedule says what decision means.
 func (e *Engine) Schedule(key *Key, limit *gcra.Limit, quantity, maxWaitMillis int64, decision *gcra.Decision) error {
 	if limit.Window {

@@ -22,12 +22,13 @@ const (
 )
 
 // Notes are kept among the assignments, but are the server's own, and nobody is shown them. They are
-// temporary, and their times are Unix ms.
+// temporary, and their times are Unix ms. Release 1.1.0 also stores m<, which means nothing here.
 const (
-	grantedSubject = "g"  // followed by policy:limit@end; "largest-sum series" of an extra with that EXAT
-	startSubject   = "m"  // followed by policy:limit; the value is in start.go
-	endSubject     = "m@" // followed by an assignment's subject; the value is in ended.go
-	cutSubject     = "m<" // followed by policy:limit; the value is in ended.go
+	grantedSubject  = "g"  // followed by policy:limit@end; "largest-sum series" of an extra with that EXAT
+	startSubject    = "m"  // followed by policy:limit; see start.go
+	endSubject      = "m@" // followed by an assignment's subject; see ended.go
+	parkedSubject   = "m=" // followed by a counter's suffix; see parked.go
+	monthEndSubject = "m>" // followed by policy:limit; see monthend.go
 )
 
 // IsNote reports whether an assignment is one of the server's own notes.
@@ -113,7 +114,7 @@ func (as Assignments) Without(subject string) Assignments {
 // WithoutNotes returns a copy with only what commands have assigned.
 func (as Assignments) WithoutNotes() Assignments { return slices.DeleteFunc(slices.Clone(as), IsNote) }
 
-// OnlyUsageNotes returns a copy with only the notes that belong to the usage: those on starts and on ends.
+// OnlyUsageNotes returns a copy with only the notes that belong to the usage, which are all but those on top-ups.
 func (as Assignments) OnlyUsageNotes() Assignments {
 	return slices.DeleteFunc(slices.Clone(as), func(a limitstate.Assignment) bool { return !bytes.HasPrefix(a.Subject, []byte(startSubject)) })
 }

@@ -109,7 +109,7 @@ func (c *costs) addPlan(plan string, was, is *Policy) {
 			c.add("%s loses fail closed, so clients admit calls in an outage", limit)
 		}
 		var effects []string
-		if startsNewCount(before.Rule, after.Rule) {
+		if startsNewCount(before, after) {
 			effects = append(effects, "it starts a new count")
 		}
 		if suspendsTopUps(before.Rule, after.Rule) {
@@ -143,9 +143,9 @@ func stopsFailingClosed(name []byte, was, is []*Limit) bool {
 }
 
 // startsNewCount reports whether a limit's usage stays behind when one rule takes the place of another.
-func startsNewCount(before, after notation.Rule) bool {
-	holdsNoUsage := !before.Window && (before.Count == 0 || before.Unlimited)
-	return before.Window != after.Window && !holdsNoUsage
+func startsNewCount(before, after *Limit) bool {
+	holdsNoUsage := !before.Rule.Window && (before.Rule.Count == 0 || before.Rule.Unlimited)
+	return !TakesUsage(&before.Arguments, &after.Arguments) && !holdsNoUsage
 }
 
 // suspendsTopUps reports whether a limit's top-ups cease to apply when one rule takes the place of another. Those on a calendar

@@ -54,9 +54,9 @@ streams open 5 concurrent
 		"7/month|84/year":                   "",
 		"500/1m|500/1m window":              "the limit api:team minute changes from 500/1m to 500/1m window, so it starts a new count",
 		"7/month|7/30d":                     "the limit tokens month changes from 7/month to 7/30d, so it starts a new count, and its top-ups no longer apply",
-		"login|api:team month 9/day\nlogin": "the limit api:team month changes from 1000/month to 9/day, so its top-ups no longer apply",
+		"login|api:team month 9/day\nlogin": "the limit api:team month changes from 1000/month to 9/day, so it starts a new count, and its top-ups no longer apply",
 		"5000/month|unlimited/day": "the limit api:pro month becomes unlimited, so it refuses nobody\n" +
-			"the limit api:pro month changes from 5000/month to unlimited/day, so its top-ups no longer apply",
+			"the limit api:pro month changes from 5000/month to unlimited/day, so it starts a new count, and its top-ups no longer apply",
 	} {
 		edited := strings.NewReplacer(strings.Split(edit, "|")...).Replace(file)
 		if got := strings.Join(Costs(mustParse(t, file), mustParse(t, edited)), "\n"); got != want {

@@ -16,6 +16,7 @@
 //
 //	cl:{acme}                        the assignments, in the format of package limitstate
 //	cl:{acme}:api:minute:100/1m      a bucket, by its rate
+//	cl:{acme}:api:minute:0100/1m     what that bucket had before an assignment lowered its burst
 //	cl:{acme}:api:month:w/month      a window, by its period; s/ is a sliding counter, and l/ a log
 //	cl:{acme}:streams:open:c/places  the permits of a limit on requests in flight
 //	cl:{acme}:login:ban              a ban: a TAT, which is its end
@@ -43,7 +44,7 @@
 // part of a suspended top-up applies again if the limit returns before the top-up ends. A repetition with the same
 // EXAT and a smaller total lowers a top-up that is in force, and is logged as a warning.
 //
-// A top-up parts from its count if it is suspended, or if the count starts at 0 in a fresh month. The server
+// A top-up parts from its count if that moves to a window outside the calendar, or starts at 0 in a fresh month. The server
 // then counts as spent whatever the caller has used above the count of the assigned rule, even if the calls
 // have named another plan. The usage includes the estimates of open reservations, and a smaller settlement
 // later does not give that part of the top-up back.
@@ -81,8 +82,8 @@
 // # Warnings about an edit
 //
 // An edit gets a warning if it removes a policy, a plan, a limit, a ban or a fail closed, if a limit becomes or stops
-// being shadow or unlimited, if a plan enforces a limit that is a shadow for others, if a limit changes between a
-// bucket and a window or suspends its top-ups, and if it leaves callers a tenth or less. Only the two files are
+// being shadow or unlimited, if a plan enforces a limit that is a shadow for others, if a limit starts a new
+// count or suspends its top-ups, and if it leaves callers a tenth or less. Only the two files are
 // compared, so overrides and usage play no part.
 //
 // To compare rates, a month is 30 days and a year is 365. A new limit gets a warning if it leaves

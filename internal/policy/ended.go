@@ -8,32 +8,22 @@ import (
 	"github.com/cellserver/cellserver/internal/rule/limitstate"
 )
 
-// This file has the note on when a temporary plan or override ends. Usage moves at the caller's next call, which may come days
-// after that end, and must then count as of the end. The note's value is the end in Unix ms. It lasts as long as the usage can.
-// If the end lowers only a bucket's burst, no key shows that, so the limit gets a note of its own, which that call removes.
+// This file has the note on when a temporary plan or override ends. The usage moves at the caller's next command, which may come
+// days later, and must then count as of that end. So the note keeps the stored value alive, with the assignment that has ended,
+// for as long as the usage can last. That command removes both. The note's value is the end in Unix ms.
 
-// NoteEnds gives a note to each temporary plan and override whose end will move usage, and removes those of assignments that
-// have been taken back.
+// NoteEnds gives a note to each temporary plan and override, and removes those of assignments that have been taken back.
 func (ac Account) NoteEnds(as Assignments) Assignments {
-	as = slices.DeleteFunc(slices.Clone(as), func(a limitstate.Assignment) bool {
-		isOnEnd := bytes.HasPrefix(a.Subject, []byte(endSubject)) || bytes.HasPrefix(a.Subject, []byte(cutSubject))
-		return isOnEnd && number(a.Value) > ac.Now/nanosPerMilli
-	})
+	as = as.WithoutEnds()
 	for _, a := range as {
-		_, _, isOverride := Overridden(a.Subject)
-		if a.EndMillis > maxNotedMillis || !isOverride && string(a.Subject) != PlanSubject {
-			continue
+		until := int64(0)
+		for _, l := range ac.limitsOf(a) {
+			until = max(until, emptyAt(l, a.EndMillis))
 		}
-		note := limitstate.Assignment{Subject: append([]byte(endSubject), a.Subject...), Value: strconv.AppendInt(nil, a.EndMillis, 10)}
-		ac.EachChange(as, as.WithoutLike(a), func(*Limit) bool { return true }, func(_ *Policy, from, to *Limit) {
-			if until := emptyAt(from, a.EndMillis); from.KeySuffix != to.KeySuffix {
-				note.EndMillis = max(note.EndMillis, until)
-			} else {
-				as = as.With(limitstate.Assignment{Subject: []byte(cutSubjectOf(to)), Value: note.Value, EndMillis: until})
-			}
-		})
-		if note.EndMillis > a.EndMillis {
-			as = as.With(note)
+		if until > a.EndMillis {
+			as = as.With(limitstate.Assignment{
+				Subject: append([]byte(endSubject), a.Subject...), Value: strconv.AppendInt(nil, a.EndMillis, 10), EndMillis: until,
+			})
 		}
 	}
 	return as
@@ -42,49 +32,66 @@ func (ac Account) NoteEnds(as Assignments) Assignments {
 // maxNotedMillis is in the year 2128, so that a period beyond it can still be told in nanoseconds. Lasting is later.
 const maxNotedMillis = 5_000_000_000_000
 
-// emptyAt returns when a limit's counter is empty at the latest if it is last used at that time, both in Unix ms.
+// limitsOf returns the limits that a temporary plan or override gives, and nil for any other assignment. A plan's
+// inherited limits are among them, since an edit of the file can make them its own.
+func (ac Account) limitsOf(a limitstate.Assignment) (limits []*Limit) {
+	switch policyName, name, isOverride := Overridden(a.Subject); {
+	case a.EndMillis > maxNotedMillis:
+	case isOverride && ac.Set.Policy(policyName) != nil:
+		if l := ac.Resolver.Override(ac.Set.Policy(policyName), nil, name, a.Value); l != nil {
+			limits = append(limits, l)
+		}
+	case string(a.Subject) == PlanSubject:
+		for _, p := range ac.Set.Policies {
+			limits = append(limits, p.Plan(a.Value)...)
+		}
+	}
+	return limits
+}
+
+// emptyAt returns when a limit's counter is empty at the latest, under any billing day, if it is last used at that time. Both
+// are Unix ms. Only the debt of a bucket can last longer.
 func emptyAt(l *Limit, lastUse int64) int64 {
 	switch {
 	case l.Rule.Calendar != nil:
-		return endOfNext(*l.Rule.Calendar, lastUse-1)
+		return lastUse + 1100*int64(periodSeconds(&l.Arguments)) // a tenth more, for long months and changes of the clocks
 	case l.Rule.Window:
 		return lastUse + 2*l.Rule.Period.Milliseconds() // as a sliding counter is
-	case l.Rule.Count == 0:
+	case l.Rule.Count == 0 || l.Concurrent:
 		return lastUse
 	}
 	return lastUse + int64(float64(l.Rule.Burst)*float64(l.Rule.Period.Milliseconds())/float64(l.Rule.Count))
 }
 
-// LastEnd returns when a temporary plan, or a temporary override of that limit, last ended, in Unix ns, or 0 if there is no note.
-func (as Assignments) LastEnd(l *Limit, now int64) (end int64) {
-	if len(as) == 0 {
-		return 0
-	}
-	for _, subject := range [...]string{PlanSubject, limitSubject + l.Policy + ":" + l.Name} {
-		if note := as.Find(endSubject + subject); note != nil && number(note.Value) <= now/nanosPerMilli {
-			end = max(end, number(note.Value)*nanosPerMilli)
+// WithoutEnds returns a copy without the notes on ends.
+func (as Assignments) WithoutEnds() Assignments {
+	return slices.DeleteFunc(slices.Clone(as), func(a limitstate.Assignment) bool { return bytes.HasPrefix(a.Subject, []byte(endSubject)) })
+}
+
+// isDueEnd reports whether an assignment is the note on an end that has passed.
+func isDueEnd(a *limitstate.Assignment, now int64) bool {
+	return bytes.HasPrefix(a.Subject, []byte(endSubject)) && number(a.Value) <= now/nanosPerMilli
+}
+
+// HasDueEnd reports whether usage has yet to follow the end of a temporary assignment.
+func (as Assignments) HasDueEnd(now int64) bool {
+	return slices.ContainsFunc(as, func(a limitstate.Assignment) bool { return isDueEnd(&a, now) })
+}
+
+// EachEnd visits the ends that have passed, the earliest first, with the assignments on either side and the time in Unix ns.
+// stored also has the assignments that have ended.
+func (as Assignments) EachEnd(stored Assignments, now int64, visit func(before, after Assignments, at int64)) {
+	var ends []int64
+	before := as
+	for _, a := range stored {
+		if note := as.Find(endSubject + string(a.Subject)); note != nil && isDueEnd(note, now) && number(note.Value) == a.EndMillis {
+			before, ends = before.With(a), append(ends, a.EndMillis)
 		}
 	}
-	return end
-}
-
-func cutSubjectOf(l *Limit) string { return cutSubject + l.Policy + ":" + l.Name }
-
-// isDueCut reports whether an assignment is the note on an end that has passed, and has lowered a burst in that policy.
-func isDueCut(a *limitstate.Assignment, p *Policy, now int64) bool {
-	names, isCut := bytes.CutPrefix(a.Subject, []byte(cutSubject))
-	return isCut && bytes.HasPrefix(names, []byte(p.Name+":")) && number(a.Value) <= now/nanosPerMilli
-}
-
-// TakeCut returns when the end of a temporary assignment has lowered a limit's burst, in Unix ns, and the assignments without
-// the note of that. The time is 0 if there is no such end.
-func (as Assignments) TakeCut(l *Limit, now int64) (at int64, after Assignments) {
-	if len(as) == 0 {
-		return 0, as
+	slices.Sort(ends)
+	for _, end := range slices.Compact(ends) {
+		after := slices.DeleteFunc(slices.Clone(before), func(a limitstate.Assignment) bool { return a.EndMillis == end })
+		visit(before, after, end*nanosPerMilli)
+		before = after
 	}
-	note := as.Find(cutSubjectOf(l))
-	if note == nil || number(note.Value) > now/nanosPerMilli {
-		return 0, as
-	}
-	return number(note.Value) * nanosPerMilli, as.WithoutLike(*note)
 }

@@ -88,13 +88,11 @@ func (ac Account) calledPlan(a *limitstate.Assignment, as Assignments, misses fu
 // does which was sent too early. A billing system's periods often end some hours after ours.
 func (x *extra) isMeantForLater() bool {
 	c, err := calendar.Parse([]byte(x.period))
-	return err == nil && x.end < x.givenEnd && x.givenEnd != limitstate.Lasting && x.givenEnd >= endOfNext(*c, x.end)
+	return err == nil && x.end < x.givenEnd && x.givenEnd != limitstate.Lasting && x.givenEnd >= endOfNext(c, x.end)
 }
 
-// endOfNext takes a copy, so that the calendar's cache keeps the running period.
-func endOfNext(c gcra.Calendar, endMillis int64) int64 {
-	c.Cache = nil
-	return endOf(&c, min(endMillis, math.MaxInt64/nanosPerMilli)*nanosPerMilli)
+func endOfNext(c *gcra.Calendar, endMillis int64) int64 {
+	return endOf(uncached(c), min(endMillis, math.MaxInt64/nanosPerMilli)*nanosPerMilli)
 }
 
 func (x *extra) describePeriod() string {

@@ -14,8 +14,9 @@ type Choice struct {
 	PlanAssigned bool   // an assignment has chosen Plan, or has kept the call's plan from applying
 	Unknown      bool   // an assignment could not apply, since this node's file lacks it
 
-	HasStrayTopUp bool // a top-up has yet to Follow its limit to another period
-	HasDueCut     bool // a bucket has yet to be cut to the burst that it has since a temporary assignment ended
+	// HasDueMove says that a temporary assignment has ended, a parked counter is back in force, or a top-up has yet to
+	// Follow its limit to another period.
+	HasDueMove bool
 }
 
 // A Resolver applies the order of precedence. The zero Resolver is ready, and one goroutine may use it
@@ -61,7 +62,7 @@ func (r *Resolver) Choose(s *Set, p *Policy, calledPlan []byte, as Assignments, 
 		c.Limits = p.Limits
 	}
 	var cycle []byte
-	for i := range as { // in the order of subjects: the billing day, overrides, extras
+	for i := range as { // in the order of subjects: the billing day, overrides, notes, extras
 		a := &as[i]
 		if string(a.Subject) == CycleSubject && !as.IsCovered(i) {
 			cycle = a.Value
@@ -75,12 +76,14 @@ func (r *Resolver) Choose(s *Set, p *Policy, calledPlan []byte, as Assignments, 
 			if amount, applies := raises(a, of, now); applies && string(amount) != "0" {
 				r.put(&c, r.derive(of, extraSubject, amount, (*Limit).setExtra))
 			} else if isStray(a, of, now) {
-				c.HasStrayTopUp = true
+				c.HasDueMove = true
 			} else if of, _ = Named(p.lines, name); of == nil {
 				c.Unknown = true
 			}
-		} else if isDueCut(a, p, now) {
-			c.HasDueCut = true
+		} else if l := monthEndOf(a, p, c.Limits); l != nil {
+			r.put(&c, r.withFixedEnd(l, as.fixedEnd(l, l.KeySuffix)))
+		} else if isDueEnd(a, now) || parksAny(a, c.Limits) {
+			c.HasDueMove = true
 		}
 	}
 	return c

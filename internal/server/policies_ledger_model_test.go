@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// The ledger is what TestPoliciesAgainstLedger holds the server to. It has no keys: for each customer it keeps one number for the
-// limit "tokens quota", which is a window, and one for "calls rate", which is a bucket. It works out periods with package time.
+// The ledger is what TestPoliciesAgainstLedger holds the server to. For each customer it keeps the count of the limit "tokens quota",
+// which is a window, the bucket of "calls rate", and those that wait for their rule to return. It works out periods with package time.
 
 // shortPeriod is the one window outside the calendar.
 const shortPeriod = "6h"
@@ -105,11 +105,60 @@ type ledgerTopUp struct {
 
 // A ledgerTicket is an open reservation of both limits.
 type ledgerTicket struct {
-	name               string
-	estimate           int64
-	isInCount          bool
-	inBucket           int64     // of its tokens
-	regainedAt, closes time.Time // when the bucket has them back, and when the ticket expires
+	name     string
+	estimate int64
+	closes   time.Time
+}
+
+// A ledgerCount is the usage of the window in one period.
+type ledgerCount struct {
+	quota ledgerQuota
+	used  int64
+	end   time.Time
+	holds []*ledgerTicket // whose estimates it has
+}
+
+// restart begins a new count.
+func (n *ledgerCount) restart(used int64) { n.used, n.holds = used, nil }
+
+// A ledgerBucket is the usage of the bucket at one rate.
+type ledgerBucket struct {
+	every  time.Duration
+	fullAt time.Time
+	holds  map[*ledgerTicket]ledgerHold
+}
+
+// A ledgerHold is what a bucket has of a ticket's tokens, and when it has them back.
+type ledgerHold struct {
+	tokens     int64
+	regainedAt time.Time
+}
+
+func newLedgerBucket(every time.Duration) *ledgerBucket {
+	return &ledgerBucket{every: every, holds: map[*ledgerTicket]ledgerHold{}}
+}
+
+func (b *ledgerBucket) tokensUntil(then, now time.Time) int64 {
+	return divideUp(int64(max(0, then.Sub(now))), int64(b.every))
+}
+
+func (b *ledgerBucket) used(now time.Time) int64 { return b.tokensUntil(b.fullAt, now) }
+
+func (b *ledgerBucket) take(now time.Time, tokens int64) {
+	b.fullAt = slices.MaxFunc([]time.Time{now, b.fullAt}, time.Time.Compare).Add(time.Duration(tokens) * b.every)
+}
+
+// raise gives the bucket up to so many of another's tokens, unless it has more.
+func (b *ledgerBucket) raise(from *ledgerBucket, most int64, now time.Time) {
+	used := from.used(now)
+	kept := min(used, most)
+	if fullAt := now.Add(time.Duration(kept) * b.every); kept > 0 && fullAt.After(b.fullAt) {
+		b.fullAt, b.holds = fullAt, map[*ledgerTicket]ledgerHold{}
+		for t, h := range from.holds {
+			ahead := min(kept, from.tokensUntil(h.regainedAt, now))
+			b.holds[t] = ledgerHold{max(0, h.tokens-(used-kept)), now.Add(time.Duration(ahead) * b.every)}
+		}
+	}
 }
 
 type ledgerCustomer struct {
@@ -121,14 +170,17 @@ type ledgerCustomer struct {
 	ownQuota    *ledgerQuota
 	ownRate     *ledgerRate
 
-	quota      ledgerQuota // in force
-	used       int64
-	end        time.Time // of the count
-	monthBegan time.Time // the last time at which the count was in a month that had just begun
-	rate       ledgerRate
-	fullAt     time.Time
-	topUp      ledgerTopUp
-	tickets    []*ledgerTicket
+	ledgerCount             // in force
+	waiting     ledgerCount // of the other length
+	monthBegan  time.Time   // the last time at which the count was in a month that had just begun
+	topUp       ledgerTopUp
+
+	rate          ledgerRate
+	bucket        *ledgerBucket
+	parked, uncut map[time.Duration]*ledgerBucket // by rate: before another rate, and before a smaller burst
+
+	tickets []*ledgerTicket
+	callsAt time.Time // unless zero: when it calls at the latest, since the server has yet to move its usage
 }
 
 // terms returns the rules that apply to the customer.
@@ -158,72 +210,121 @@ func (c *ledgerCustomer) extra(now time.Time) int64 {
 	return 0
 }
 
-func (c *ledgerCustomer) inBucket(now time.Time) int64 {
-	return divideUp(int64(c.fullAt.Sub(now)), int64(c.rate.every))
-}
-
-func (c *ledgerCustomer) takeFromBucket(now time.Time, tokens int64) {
-	c.fullAt = slices.MaxFunc([]time.Time{now, c.fullAt}, time.Time.Compare).Add(time.Duration(tokens) * c.rate.every)
-}
-
-// restart begins a new count.
-func (c *ledgerCustomer) restart(used int64) {
-	c.used = used
-	for _, t := range c.tickets {
-		t.isInCount = false
-	}
-}
-
-// advance ends the count if its period has ended.
+// advance ends the counts whose periods have ended.
 func (c *ledgerCustomer) advance(now time.Time) {
 	if !now.Before(c.end) {
 		c.restart(0)
 		_, c.end = c.quota.bounds(now)
 	}
+	if !now.Before(c.waiting.end) {
+		c.waiting = ledgerCount{}
+	}
 }
 
-// changeQuota is the rule under test: what is used stays used, except in a fresh month.
-func (c *ledgerCustomer) changeQuota(to ledgerQuota, now time.Time) (isFresh bool) {
-	from, t := c.quota, &c.topUp
-	isRecent := func(start time.Time) bool { return now.Sub(start) < 24*time.Hour }
-	oldStart, _ := from.bounds(now)
-	start, end := to.bounds(now)
-	c.quota, c.end = to, end
-	isOtherPeriod := ledgerQuota{0, from.period, from.zone, from.day, from.second} != ledgerQuota{0, to.period, to.zone, to.day, to.second}
-	if !isOtherPeriod {
+// calendar returns the quota without its count.
+func (q ledgerQuota) calendar() ledgerQuota {
+	q.count = 0
+	return q
+}
+
+// changeQuota is the rule under test: what is used stays used, except in a fresh month, and a shorter period has a count of its own.
+func (c *ledgerCustomer) changeQuota(to ledgerQuota, now time.Time, isEdit bool) (isFresh bool) {
+	old, own, source := c.ledgerCount, ledgerCount{quota: to}, c.ledgerCount
+	if _, own.end = to.bounds(now); old.quota.calendar() == to.calendar() {
+		c.quota = to
 		return false
 	}
-	isFresh = c.used > 0 && to.period == "month" && from.period != shortPeriod && isRecent(start) && !isRecent(oldStart) && !isRecent(c.monthBegan)
+	if old.quota.length() != to.length() {
+		back := c.waiting
+		if back.quota.count = to.count; to.length() < old.quota.length() {
+			source = ledgerCount{}
+		}
+		if c.waiting = old; back.quota == to {
+			own = back
+		} else if back.used > 0 && back.used >= source.used {
+			source = back
+		}
+	}
+	if source.used == 0 && isEdit {
+		source = ledgerCount{} // the server knows nothing of a caller without usage
+	}
+	if source.quota.period == "month" && to.period == "month" && source.quota.day == to.day {
+		if _, own.end = to.bounds(source.end.AddDate(0, 0, -14)); !own.end.After(now) {
+			own.end = source.end
+		}
+	}
+	if source.used > 0 {
+		isFresh = c.startsFreshMonth(source, to, now)
+	}
+	if t := &c.topUp; now.Before(t.end) && to.length() == t.length {
+		if isFresh && source.quota.length() == t.length {
+			t.gone += min(t.sum-t.gone, max(0, source.used-source.quota.count))
+		}
+		t.end = slices.MinFunc([]time.Time{t.told, own.end}, time.Time.Compare)
+	}
+	if !isFresh && source.used > own.used {
+		own.used, own.holds = source.used, slices.Clone(source.holds)
+	}
+	c.ledgerCount = own
+	return isFresh
+}
+
+func (c *ledgerCustomer) startsFreshMonth(from ledgerCount, to ledgerQuota, now time.Time) (isFresh bool) {
+	isRecent := func(start time.Time) bool { return now.Sub(start) < 24*time.Hour }
+	oldStart, _ := from.quota.bounds(now)
+	start, _ := to.bounds(now)
+	isFresh = to.period == "month" && from.quota.period != shortPeriod && from.quota.day != to.day &&
+		isRecent(start) && !isRecent(oldStart) && !isRecent(c.monthBegan)
 	if isFresh {
 		c.monthBegan = start
-	} else if c.used > 0 && from.period == "month" && isRecent(oldStart) {
+	} else if from.quota.period == "month" && isRecent(oldStart) {
 		c.monthBegan = oldStart
-	}
-	if now.Before(t.end) {
-		if wasActive := t.length == from.length(); wasActive && (isFresh || to.length() < t.length) {
-			spent := min(t.sum-t.gone, max(0, c.used-from.count))
-			t.gone, c.used = t.gone+spent, c.used-spent
-		}
-		if to.length() == t.length {
-			t.end = slices.MinFunc([]time.Time{t.told, end}, time.Time.Compare)
-		}
-	}
-	if isFresh || c.used == 0 {
-		c.restart(0)
 	}
 	return isFresh
 }
 
-// changeRate carries over at most the new burst.
-func (c *ledgerCustomer) changeRate(to ledgerRate, now time.Time) {
-	from, used := c.rate, c.inBucket(now)
-	if c.rate = to; from.every == to.every && used <= to.burst {
+// changeRate carries over at most the new burst. A bucket that had more stays, and returns with its rate.
+func (c *ledgerCustomer) changeRate(to ledgerRate, now time.Time, isEdit bool) {
+	from, old := c.rate, c.bucket
+	if c.rate = to; from == to || isEdit && from.every == to.every {
 		return
 	}
-	kept := min(used, to.burst)
-	c.fullAt = now.Add(time.Duration(kept) * to.every)
-	for _, t := range c.tickets {
-		ahead := min(kept, divideUp(int64(t.regainedAt.Sub(now)), int64(from.every)))
-		t.inBucket, t.regainedAt = max(0, t.inBucket-(used-kept)), now.Add(time.Duration(ahead)*to.every)
+	var sources []*ledgerBucket
+	if from.every != to.every {
+		c.bucket, sources = cmp.Or(c.parked[to.every], newLedgerBucket(to.every)), append(sources, old)
+		if delete(c.parked, to.every); old.used(now) > to.burst {
+			c.parked[from.every] = old
+		}
 	}
+	uncut := cmp.Or(c.uncut[to.every], newLedgerBucket(to.every))
+	isCut := (c.bucket != old || to.burst < from.burst) && c.bucket.used(now) > to.burst
+	if isCut {
+		uncut.raise(c.bucket, c.bucket.used(now), now)
+		c.bucket = newLedgerBucket(to.every)
+	}
+	if isCut || !isEdit {
+		if c.uncut[to.every], sources = uncut, append(sources, uncut); uncut.used(now) <= to.burst {
+			delete(c.uncut, to.every)
+		}
+	}
+	if len(sources) > 0 {
+		c.bucket.raise(slices.MaxFunc(sources, func(a, b *ledgerBucket) int {
+			return cmp.Or(cmp.Compare(a.used(now), b.used(now)), cmp.Compare(a.every, b.every))
+		}), to.burst, now)
+	}
+}
+
+// settle gives back what a ticket has not cost, wherever its tokens are. It reports whether the count in force had them.
+func (c *ledgerCustomer) settle(t *ledgerTicket, cost int64, now time.Time) (isRefunded bool) {
+	for _, n := range []*ledgerCount{&c.ledgerCount, &c.waiting} {
+		if slices.Contains(n.holds, t) {
+			n.used = max(0, n.used-(t.estimate-cost))
+		}
+	}
+	for _, b := range slices.Concat([]*ledgerBucket{c.bucket}, slices.Collect(maps.Values(c.parked)), slices.Collect(maps.Values(c.uncut))) {
+		if h, has := b.holds[t]; has {
+			b.take(now, -min(max(0, h.tokens-cost), b.tokensUntil(h.regainedAt, now)))
+		}
+	}
+	return slices.Contains(c.holds, t)
 }

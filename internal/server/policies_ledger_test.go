@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,13 +15,9 @@ import (
 
 // A ledgerRun is a server, and the ledger that it must agree with.
 type ledgerRun struct {
-	nowNanos atomic.Int64 // now, for the goroutines of the server
-
-	t         *testing.T
-	server    *Server
-	client    *client
+	*timedServer
 	random    *rand.Rand
-	now       time.Time
+	shorter   string // the one period that is not a month
 	prices    priceList
 	customers []*ledgerCustomer
 	history   []string
@@ -53,7 +48,8 @@ func (r *ledgerRun) want(pattern string, words ...any) respclient.Reply {
 func (r *ledgerRun) fail(id, format string, args ...any) {
 	r.t.Helper()
 	own := slices.DeleteFunc(r.history, func(line string) bool { return !strings.Contains(line, id) && !strings.Contains(line, "LOAD") })
-	r.t.Fatalf("%s\nat %v:\n%s\nthe file:\n%s", strings.Join(own[max(0, len(own)-20):], "\n"), r.now.UTC(), fmt.Sprintf(format, args...), r.prices.file())
+	r.t.Fatalf("%s\nat %v:\n%s\nthe keys: %s", strings.Join(own[max(0, len(own)-40):], "\n"), r.now.UTC(), fmt.Sprintf(format, args...),
+		r.client.run("KEYS cl:{"+id+"}*"))
 }
 
 // webhook sends a change, and often repeats it, as a billing system does.
@@ -64,26 +60,8 @@ func (r *ledgerRun) webhook(kind string, words ...any) {
 	}
 }
 
-// start starts a server on the time of the ledger.
-func (r *ledgerRun) start(configure func(*Config)) *Server {
-	s := startFrozenServer(r.t, r.now, func(c *Config) {
-		configure(c)
-		c.Shards, c.LogLevel = 1+r.random.IntN(3), "nothing"
-	})
-	r.nowNanos.Store(r.now.UnixNano())
-	s.policies.Now = r.nowNanos.Load
-	for _, file := range []string{"other limit 1/1s\n", r.prices.file()} { // as if it had first read the file at that time
-		replaceFile(r.t, s.config().PolicyFile, file)
-		if err := s.policies.Reload(); err != nil {
-			r.t.Fatal(err)
-		}
-	}
-	return s
-}
-
-func (r *ledgerRun) use(s *Server) { r.server, r.client = s, dial(r.t, s) }
-
-// passTime goes on by some hours, or to a second on either side of the end of a customer's period. It stops at the end of a trial.
+// passTime goes on by some hours, or to a second on either side of the end of a customer's period. It stops at the end of a trial,
+// and where a customer is due to call.
 func (r *ledgerRun) passTime(c *ledgerCustomer) {
 	next := r.now.Add(time.Duration(r.random.IntN(pickOf(r.random, 2, 600, 9*3600))) * time.Second)
 	switch left := c.end.Sub(r.now); {
@@ -93,48 +71,74 @@ func (r *ledgerRun) passTime(c *ledgerCustomer) {
 	case left < 8*time.Hour && r.random.IntN(2) == 0, left < 40*24*time.Hour && r.random.IntN(100) == 0:
 		next = c.end.Add(-time.Second)
 	}
-	var ended []*ledgerCustomer
 	for _, c := range r.customers {
-		if r.now.Before(c.trialEnd) && !next.Before(c.trialEnd) {
-			next, ended = c.trialEnd, append(ended, c)
-			r.seen["end of a trial"]++
+		for _, stop := range []time.Time{c.trialEnd, c.callsAt} {
+			if r.now.Before(stop) && next.After(stop) {
+				next = stop
+			}
 		}
 	}
-	r.now = next
-	r.nowNanos.Store(next.UnixNano())
-	setTime(r.server, r.now)
+	ended := slices.DeleteFunc(slices.Clone(r.customers), func(c *ledgerCustomer) bool { return !c.trialEnd.Equal(next) || r.now.Equal(next) })
+	r.call(ended...)
+	r.setTime(next)
 	for _, c := range r.customers {
-		c.advance(r.now)
+		if c.advance(r.now); c.callsAt.Equal(next) {
+			r.call(c)
+		}
 	}
-	r.catchUp(ended...)
+	if len(ended) > 0 {
+		r.seen["end of a trial"]++
+		r.followLater(false, ended...)
+	}
 }
 
 // follow tells the ledger that a customer's terms may have changed.
-func (r *ledgerRun) follow(c *ledgerCustomer) {
+func (r *ledgerRun) follow(c *ledgerCustomer, isEdit bool) {
 	quota, rate := c.terms(&r.prices, r.now)
-	if c.changeRate(rate, r.now); c.changeQuota(quota, r.now) {
+	if isEdit {
+		c.quota.count = quota.count // the server knows the old count no more, and measures a top-up's use by the new one
+	}
+	if c.changeRate(rate, r.now, isEdit); c.changeQuota(quota, r.now, isEdit) {
 		r.seen["fresh month"]++
+	}
+	if _, end := c.quota.bounds(r.now); !end.Equal(c.end) {
+		r.seen["kept month"]++
 	}
 }
 
-// catchUp is follow for a change that the server applies at a customer's next call. CL.USAGE must show it before that.
-func (r *ledgerRun) catchUp(customers ...*ledgerCustomer) {
+// followLater is follow for a change that the server applies at a customer's next command. CL.USAGE must show it until then.
+// That command comes before anything that is to move has expired.
+func (r *ledgerRun) followLater(isEdit bool, customers ...*ledgerCustomer) {
 	for _, c := range customers {
-		quota, _ := c.terms(&r.prices, r.now)
-		c.quota.count = quota.count // the server knows the old count no more, and measures a top-up's use by the new one
-		r.follow(c)
+		ends := []time.Time{r.now.Add(time.Duration(r.random.IntN(48*3600)) * time.Second), c.end, c.waiting.end, c.topUp.end, c.bucket.fullAt}
+		if len(c.parked)+len(c.uncut) > 0 {
+			ends = append(ends, r.now.Add(time.Second))
+		}
+		r.follow(c, isEdit)
+		ends = slices.DeleteFunc(append(ends, c.end, r.now.AddDate(0, 0, 2)), func(end time.Time) bool { return !end.After(r.now) })
+		c.callsAt = slices.MinFunc(ends, time.Time.Compare).Add(-time.Second)
 	}
-	if len(customers) > 0 {
-		r.auditLists()
-	}
+	r.auditLists()
 	for _, c := range customers {
-		r.want("[*", "CL.CHECK", c.id, "tokens", 0, "calls", 0)
+		if !c.callsAt.After(r.now) {
+			r.call(c)
+		}
+	}
+}
+
+// call has the server move the usage of the customers that are behind.
+func (r *ledgerRun) call(customers ...*ledgerCustomer) {
+	for _, c := range customers {
+		if !c.callsAt.IsZero() {
+			r.want("[*", "CL.CHECK", c.id, "tokens", 0, "calls", 0)
+			c.callsAt = time.Time{}
+		}
 	}
 }
 
 // anyQuota returns a rule of at most a month. A top-up that follows to a longer period is left to the scenarios of package policycmd.
 func (r *ledgerRun) anyQuota() ledgerQuota {
-	q := ledgerQuota{count: 50 + r.random.Int64N(1000), period: pickOf(r.random, shortPeriod, "day", "week", "month", "month", "month", "month")}
+	q := ledgerQuota{count: 50 + r.random.Int64N(1000), period: pickOf(r.random, r.shorter, "month", "month")}
 	if q.period != shortPeriod {
 		q.zone = pickOf(r.random, ledgerZones...)
 	}
@@ -145,47 +149,29 @@ func (r *ledgerRun) anyRate() ledgerRate {
 	return ledgerRate{pickOf(r.random, time.Minute, time.Hour, 5*time.Hour), pickOf[int64](r.random, 5, 20, 100)}
 }
 
-// editFile changes a line, which a reload, a restart or a failover brings into force.
+// editFile changes a line. What an edit does to a count that waits is left to the scenarios of package policycmd.
 func (r *ledgerRun) editFile() {
-	plan := pickOf(r.random, "", "pro")
-	if r.random.IntN(2) == 0 {
-		r.prices.quotas[plan] = r.anyQuota()
+	r.call(r.customers...)
+	plan, quota := pickOf(r.random, "", "pro"), r.anyQuota()
+	hasWaiting := slices.ContainsFunc(r.customers, func(c *ledgerCustomer) bool { return c.waiting.used > 0 })
+	if r.random.IntN(2) == 0 && (!hasWaiting || quota.length() == r.prices.quotas[plan].length()) {
+		r.prices.quotas[plan] = quota
 	}
-	old, rate := r.prices.rates[plan], r.anyRate()
-	how := pickOf(r.random, "reload", "reload", "reload", "restart", "failover")
-	if isCut := old.every == rate.every && rate.burst < old.burst; how == "reload" || !isCut { // only a reload knows the old burst
-		r.prices.rates[plan] = rate
-	}
-	r.seen[how]++
-	r.history = append(r.history, "LOAD by a "+how+":\n"+r.prices.file())
-	former := r.server
-	switch how {
-	case "reload":
-		replaceFile(r.t, former.config().PolicyFile, r.prices.file())
-		r.want("OK", "CL.POLICY", "LOAD")
-	case "restart":
-		stopServer(r.t, former)
-		replaceFile(r.t, former.config().PolicyFile, r.prices.file())
-		r.use(r.start(func(c *Config) { *c = *former.config() }))
-	default:
-		replica := r.start(policyFileWith(r.t, r.prices.file(), withLog("no", nil)))
-		r.client.expect("CONFIG SET repl-diskless-sync-delay 0", "OK")
-		follows(r.t, replica, testenv.Address(former.config().Port))
-		c := dial(r.t, replica)
-		caughtUp(r.t, r.client, c)
-		c.expect("REPLICAOF NO ONE", "OK")
-		stopServer(r.t, former)
-		r.use(replica)
-	}
-	r.catchUp(r.customers...)
+	r.prices.rates[plan] = r.anyRate()
+	r.seen["edit"]++
+	r.history = append(r.history, fmt.Sprintf("%s LOAD plan %q: %v, %v", r.now.UTC().Format(time.RFC3339), plan, r.prices.quotas[plan], r.prices.rates[plan]))
+	r.load(r.prices.file())
+	r.followLater(true, r.customers...)
 }
 
 // moveZoneData stores a customer's count as a node would have whose time zone data ends the period an hour later.
 func (r *ledgerRun) moveZoneData(c *ledgerCustomer) {
-	if c.used == 0 || !strings.Contains(c.quota.zone, "/") || c.quota.zone == "Etc/UTC" {
+	_, end := c.quota.bounds(r.now)
+	if c.used == 0 || !strings.Contains(c.quota.zone, "/") || c.quota.zone == "Etc/UTC" || !end.Equal(c.end) || c.waiting.used > 0 {
 		return
 	}
-	key := r.want("[*]", "KEYS", "cl:{"+c.id+"}:tokens:quota:*").Elements[0].Text
+	r.call(c)
+	key := r.want("[*]", "KEYS", "cl:{"+c.id+"}:tokens:quota:w/"+c.quota.period+"*").Elements[0].Text
 	tat := c.end.Add(time.Hour).UnixNano() + c.used
 	r.want("OK", "SET", key, tat, "PXAT", tat/1e6+1)
 	r.seen["other zone data"]++
@@ -193,22 +179,20 @@ func (r *ledgerRun) moveZoneData(c *ledgerCustomer) {
 
 // changeTerms makes one thing happen to a customer's subscription.
 func (r *ledgerRun) changeTerms(c *ledgerCustomer) {
+	r.call(c)
 	unassign := func(words ...any) { r.want("*", append([]any{"CL.UNASSIGN", c.id}, words...)...) }
-	switch plan, roll := pickOf(r.random, "pro", "pro", "daily", "short"), r.random.IntN(100); {
+	switch plan, roll := pickOf(r.random, "pro", "pro", "slow", "short"), r.random.IntN(100); {
 	case roll < 20:
 		c.plan = plan
 		r.webhook("plan", c.id, "PLAN", c.plan)
-	case roll < 28: // an override keeps the bucket's rule; policycmd's scenarios have the end of one with another burst
-		if c.trial, c.trialEnd = plan, r.now.Add(time.Duration(1+r.random.IntN(3*86400))*time.Second); c.ownRate == nil {
-			c.ownRate = new(c.rate)
-			r.webhook("override", c.id, "LIMIT", "calls", "rate", *c.ownRate)
-		}
+	case roll < 32:
+		c.trial, c.trialEnd = plan, r.now.Add(time.Duration(1+r.random.IntN(pickOf(r.random, 3600, 3*86400)))*time.Second)
 		r.webhook("trial", c.id, "PLAN", c.trial, "EXAT", c.trialEnd.Unix())
 	case roll < 40:
 		c.plan, c.trialEnd = "", time.Time{}
 		unassign("PLAN")
 	case roll < 66:
-		c.day, c.zone = pickOf(r.random, 1, 15, 29, 31, r.now.Day(), r.now.Day()), pickOf(r.random, "", "", pickOf(r.random, ledgerZones...))
+		c.day, c.zone = pickOf(r.random, 1, 15, 29, 31, r.now.Day(), r.now.Day(), max(1, c.day)), pickOf(r.random, "", "", pickOf(r.random, ledgerZones...))
 		c.second = pickOf(r.random, 0, 0, 4*3600+r.random.IntN(20*3600)) // no zone skips or repeats these hours
 		cycle := fmt.Sprint(c.day, "T", time.Unix(int64(c.second), 0).UTC().Format(time.TimeOnly), "@", c.zone)
 		r.webhook("billing day", c.id, "CYCLE", strings.TrimSuffix(cycle, "@"))
@@ -224,17 +208,18 @@ func (r *ledgerRun) changeTerms(c *ledgerCustomer) {
 	case roll < 89:
 		c.ownQuota = nil
 		unassign("LIMIT", "tokens", "quota")
-	case roll < 95 && !r.now.Before(c.trialEnd):
+	case roll < 95:
 		c.ownRate = nil
 		unassign("LIMIT", "calls", "rate")
 	default:
 		c.restart(r.random.Int64N(c.quota.count + 50))
+		c.waiting = ledgerCount{}
 		for range 2 {
 			r.want("OK", "CL.RESET", c.id, "tokens", "quota", c.used)
 		}
 		r.seen["usage set"]++
 	}
-	r.follow(c)
+	r.follow(c, false)
 }
 
 // sellTopUp sells one for the month, or else delivers the last one's webhook again, which grants nothing.
@@ -252,7 +237,7 @@ func (r *ledgerRun) sellTopUp(c *ledgerCustomer) {
 
 // spend asks for tokens, often for exactly what is left or one more.
 func (r *ledgerRun) spend(c *ledgerCustomer) {
-	left, leftInBucket := max(0, c.quota.count+c.extra(r.now)-c.used), max(0, c.rate.burst-c.inBucket(r.now))
+	left, leftInBucket := max(0, c.quota.count+c.extra(r.now)-c.used), max(0, c.rate.burst-c.bucket.used(r.now))
 	if r.random.IntN(2) == 0 {
 		tokens := max(1, pickOf(r.random, r.random.Int64N(200), left-40, left, left+1))
 		if r.want(fmt.Sprintf("[%d *", count(tokens > left)), "CL.CHECK", c.id, "tokens", tokens); tokens <= left {
@@ -266,8 +251,9 @@ func (r *ledgerRun) spend(c *ledgerCustomer) {
 	r.want(fmt.Sprintf("[%d *", count(isRefused)), "CL.RESERVE", name, ttl.Milliseconds(), c.id, "tokens", tokens, c.id, "calls", tokens)
 	if !isRefused {
 		c.used += tokens
-		c.takeFromBucket(r.now, tokens)
-		c.tickets = append(c.tickets, &ledgerTicket{name, tokens, true, tokens, c.fullAt, r.now.Add(ttl)})
+		c.bucket.take(r.now, tokens)
+		t := &ledgerTicket{name, tokens, r.now.Add(ttl)}
+		c.tickets, c.holds, c.bucket.holds[t] = append(c.tickets, t), append(c.holds, t), ledgerHold{tokens, c.bucket.fullAt}
 	}
 }
 
@@ -279,11 +265,9 @@ func (r *ledgerRun) settle(c *ledgerCustomer) {
 	}
 	t := c.tickets[0]
 	cost := pickOf(r.random, 0, t.estimate/2, t.estimate)
-	if c.tickets = c.tickets[1:]; t.isInCount {
-		c.used = max(0, c.used-(t.estimate-cost))
+	if c.tickets = c.tickets[1:]; c.settle(t, cost, r.now) {
 		r.seen["refund"]++
 	}
-	c.takeFromBucket(r.now, -min(max(0, t.inBucket-cost), divideUp(int64(t.regainedAt.Sub(r.now)), int64(c.rate.every))))
 	r.want("[*", "CL.SETTLE", t.name, 1000, 0, c.id, "tokens", cost, c.id, "calls", cost)
 }
 
@@ -292,7 +276,7 @@ func (r *ledgerRun) audit(c *ledgerCustomer) {
 	r.t.Helper()
 	reset := c.end.Sub(r.now).Milliseconds() * min(1, c.used)
 	r.want(fmt.Sprintf(`* "limit" %d "used" %d "remaining" * "reset_after_ms" %d "extra" %d *"limit" %d "used" %d *`,
-		c.quota.count+c.extra(r.now), c.used, reset, c.extra(r.now), c.rate.burst, c.inBucket(r.now)), "CL.USAGE", c.id)
+		c.quota.count+c.extra(r.now), c.used, reset, c.extra(r.now), c.rate.burst, c.bucket.used(r.now)), "CL.USAGE", c.id)
 }
 
 // auditLists compares all accounts, and the list that support sees.
@@ -316,6 +300,12 @@ func (r *ledgerRun) step() {
 	switch roll := r.random.IntN(100); {
 	case roll < 3:
 		r.editFile()
+	case roll < 4:
+		r.seen["restart"]++
+		r.restart()
+	case roll < 5:
+		r.seen["failover"]++
+		r.failOver()
 	case roll < 30:
 		r.changeTerms(c)
 	case roll < 35:
@@ -336,22 +326,26 @@ func (r *ledgerRun) step() {
 func TestPoliciesAgainstLedger(t *testing.T) {
 	parallel(t)
 	seen := map[string]int{}
-	for seed := range uint64(testenv.Sizes(1, 3, 40)) {
+	for seed := range uint64(testenv.Sizes(3, 6, 40)) {
 		t.Run("seed "+strconv.FormatUint(seed, 10), func(t *testing.T) {
-			r := ledgerRun{t: t, random: rand.New(rand.NewPCG(50, seed)), now: manualTime.AddDate(1, 9, 0), seen: seen} // 2028 is a leap year
+			r := ledgerRun{random: rand.New(rand.NewPCG(50, seed)), shorter: ledgerPeriods[seed%3], seen: seen}
 			r.prices.quotas = map[string]ledgerQuota{
 				"": {count: 100, period: "month", zone: "UTC"}, "pro": {count: 1000, period: "month", zone: "UTC"},
-				"daily": {count: 100, period: "day", zone: "UTC"}, "short": {count: 50, period: shortPeriod},
+				"slow": {count: 100, period: "month", zone: "Pacific/Kiritimati"}, "short": {count: 50, period: r.shorter, zone: "UTC"},
 			}
-			r.prices.rates = map[string]ledgerRate{"": {time.Hour, 5}, "pro": {time.Minute, 100}, "daily": {time.Hour, 20}, "short": {time.Hour, 5}}
-			r.use(r.start(policyFileWith(t, r.prices.file(), withLog("no", nil))))
+			if r.shorter == shortPeriod {
+				r.prices.quotas["short"] = ledgerQuota{count: 50, period: shortPeriod}
+			}
+			r.prices.rates = map[string]ledgerRate{"": {time.Hour, 5}, "pro": {time.Minute, 100}, "slow": {time.Hour, 20}, "short": {time.Hour, 5}}
+			r.timedServer = startTimedServer(t, r.random, manualTime.AddDate(1, 9, int(seed%365)), r.prices.file()) // 2028 is a leap year
 			for i := range 4 {
-				c := &ledgerCustomer{id: fmt.Sprint("customer", i)}
+				c := &ledgerCustomer{id: fmt.Sprint("customer", i), parked: map[time.Duration]*ledgerBucket{}, uncut: map[time.Duration]*ledgerBucket{}}
 				c.quota, c.rate = c.terms(&r.prices, r.now)
+				c.bucket = newLedgerBucket(c.rate.every)
 				c.advance(r.now)
 				r.customers = append(r.customers, c)
 			}
-			for range 2000 {
+			for range testenv.Sizes(700, 1000, 2000) {
 				r.step()
 			}
 		})

@@ -8,31 +8,16 @@ import (
 
 // This file has the arithmetic of usage that moves from the counter of one rule to that of another.
 
-// MayDateFrom reports whether a counter can have gone unwritten since then, given that it will be empty at end.
-func MayDateFrom(limit *gcra.Limit, then, now, end int64) bool {
-	period := limit.Period * unitNanos(limit)
-	switch {
-	case limit.Window && limit.Kind == gcra.Fixed:
-		return InOneWindow(limit, then, now)
-	case limit.Window && limit.Kind == gcra.Sliding:
-		return (end-then)/2 <= period
-	}
-	return end-then <= period
-}
-
 // A Move is the passing of a limit's usage to a new counter. Its times are Unix ns.
 type Move struct {
 	From, To *gcra.Limit
-	Dropped  int64 // the tokens that the new counter had no room for, or all if it starts at 0
+	Dropped  int64 // the tokens that the new counter had no room for
 	End      int64 // when the new counter will be empty
 }
 
 // Follow makes a hold that was taken at that time one on the new counter, but leaves its name to the caller. It returns false
 // if the hold can give nothing back any more.
 func (h *Hold) Follow(m *Move, at, now int64) (remains bool) {
-	if h.Took == 0 {
-		return true
-	}
 	if h.Refundable(m.From, at, now) == 0 || h.Took <= m.Dropped {
 		return false
 	}

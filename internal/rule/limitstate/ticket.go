@@ -35,7 +35,7 @@ type Hold struct {
 
 // Bounds on a Record's lists and texts.
 const (
-	maxRecordItems = 64 // the limits of one call
+	MaxRecordItems = 64 // the limits of one call
 	maxRecordText  = 1 << 10
 	maxSlot        = 1<<14 - 1
 )
@@ -80,19 +80,19 @@ func (r *Record) Decode(value []byte) error {
 	body, ok := bodyOf(value, Ticket)
 	in := reader{rest: body, failed: !ok}
 	r.AtNanos = int64(in.word())
-	for range in.number(maxRecordItems) {
+	for range in.number(MaxRecordItems) {
 		r.Triples = append(r.Triples, Triple{Caller: in.word(), Policy: in.text(), Estimate: in.number(math.MaxInt64)})
 	}
-	for range in.number(maxRecordItems) {
+	for range in.number(MaxRecordItems) {
 		r.Holds = append(r.Holds, Hold{
 			Triple: int(in.number(int64(len(r.Triples)) - 1)), Counter: in.text(),
 			Took: in.number(math.MaxInt64), LastsNanos: in.number(math.MaxInt64),
 		})
 	}
-	for range in.number(maxRecordItems) {
+	for range in.number(MaxRecordItems) {
 		r.Places = append(r.Places, in.text())
 	}
-	for range in.number(maxRecordItems) {
+	for range in.number(MaxRecordItems) {
 		r.Slots = append(r.Slots, int(in.number(maxSlot)))
 	}
 	if in.failed || len(in.rest) > 0 || len(r.Triples) == 0 || r.AtNanos < 0 {
@@ -120,7 +120,7 @@ func HeadOfRecord(value []byte) (atNanos int64, policy []byte) {
 	body, _ := bodyOf(value, Ticket)
 	in := reader{rest: body}
 	atNanos = max(0, int64(in.word()))
-	in.number(maxRecordItems)
+	in.number(MaxRecordItems)
 	in.word()
 	return atNanos, in.text()
 }
@@ -130,7 +130,7 @@ func AppendCallers(callers []uint64, value []byte) []uint64 {
 	body, _ := bodyOf(value, Ticket)
 	in := reader{rest: body}
 	in.word()
-	for i := range in.number(maxRecordItems) {
+	for i := range in.number(MaxRecordItems) {
 		if i > 0 { // the rest of the previous triple
 			in.text()
 			in.number(math.MaxInt64)

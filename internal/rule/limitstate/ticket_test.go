@@ -49,7 +49,7 @@ func FuzzRecord(f *testing.F) {
 	f.Add(sampleRecord.Append(nil), noon)
 	f.Fuzz(func(t *testing.T, value []byte, now int64) {
 		var r, again Record
-		if len(AppendCallers(nil, value)) > maxRecordItems || TimeOfRecord(value) < 0 {
+		if len(AppendCallers(nil, value)) > MaxRecordItems || TimeOfRecord(value) < 0 {
 			t.Fatal("the callers or the time are out of range")
 		}
 		err := r.Decode(value)

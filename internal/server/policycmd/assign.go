@@ -64,7 +64,10 @@ func (ed *edit) topUp(words [][]byte) error {
 	if err != nil {
 		return err
 	}
-	if err := ed.catchUp(l); err != nil {
+	if err := ed.catchUp(part{policy: ed.file.Policy([]byte(l.Policy))}); err != nil { // so that it meets the running top-up
+		return err
+	}
+	if l, t, err = ed.parseExtra(words); err != nil { // and the period that goes on
 		return err
 	}
 	var ignored string
@@ -125,7 +128,9 @@ func (s *Service) edit(call Call) (ed *edit, err error) {
 	ed = &edit{service: s, call: call, engine: e, file: s.current.Load()}
 	ed.account = policy.Account{Resolver: &w.resolver, Set: ed.file.Set, Now: e.Now()}
 	ed.key = s.shards.Key(call.Key.DB, policy.AppendPrefix(nil, call.Args[1]))
-	ed.before, err = readAssignments(e, &ed.key)
+	if ed.before, err = readAssignments(e, &ed.key); ed.before.HasDueEnd(e.Now()) {
+		return ed, ed.catchUp()
+	}
 	ed.after = slices.Clone(ed.before)
 	return ed, err
 }
@@ -169,26 +174,15 @@ func (ed *edit) moveUsage() policy.Assignments {
 	s := ed.service
 	_, w := s.on(&ed.key)
 	m := s.newMover(w, ed.file, &ed.key, ed.call.Args[1], ed.account.Stamp(ed.before, ed.after))
-	var key engine.Key
-	hasUsage := func(l *policy.Limit) bool {
-		key = s.counterKey(&ed.key, l.KeySuffix)
-		return len(w.keysOf(&key, l.Rule.Window)) > 0
-	}
-	m.EachChange(ed.before, ed.after, hasUsage, func(p *policy.Policy, from, to *policy.Limit) {
-		key = s.counterKey(&ed.key, to.KeySuffix)
-		c := change{policy: p, from: from, to: to, key: &key}
-		if m.move(&c); !to.Rule.Window && !from.Rule.Window {
-			m.cut(&c, m.Now)
-		}
-	})
+	m.moveAll(ed.before, ed.after, m.Now)
 	return m.NoteEnds(m.Follow(m.as, nil))
 }
 
-// catchUp applies to a limit's policy what an edit of the file has changed for the caller, so that a top-up meets the running one.
-func (ed *edit) catchUp(l *policy.Limit) (err error) {
+// catchUp applies the changes that no command has made: the ends of temporary assignments, and edits of some policies.
+func (ed *edit) catchUp(parts ...part) (err error) {
 	_, w := ed.service.on(&ed.key)
 	ed.service.begin(&w.check, ed.file, ed.key.DB, ed.call.Args[1])
-	ed.before, err = ed.service.catchUpPolicy(w, part{policy: ed.file.Policy([]byte(l.Policy))}, ed.before)
+	ed.before, err = ed.service.catchUpPolicies(w, ed.before, parts...)
 	ed.after = slices.Clone(ed.before)
 	return err
 }

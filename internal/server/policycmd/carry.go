@@ -2,19 +2,17 @@ package policycmd
 
 import (
 	"bytes"
-	"cmp"
-	"math"
+	"slices"
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/policy"
-	"github.com/cellserver/cellserver/internal/rule/calendar"
 	"github.com/cellserver/cellserver/internal/rule/limitstate"
 )
 
-// This file moves a caller's usage to the counter of the rule that a limit has now. Each rule has a key of its own, and the
-// engine finds those of the same limit at once, so nothing has to remember what the rule was.
+// This file moves a caller's usage to the counter of the rule that a limit has now. It reads only the caller's keys, the
+// policies in force and the time.
 
 // A mover moves the usage of one caller. It is valid during one command.
 type mover struct {
@@ -25,126 +23,52 @@ type mover struct {
 	prefix  *engine.Key
 	id      []byte
 	as      policy.Assignments // which it keeps up to date, but does not store
-
-	// sparesPlans says that calls name plans, and so may still count in the counter of any line. Moving it back and forth
-	// would cut a bucket to the smallest burst each time.
-	sparesPlans bool
+	parked  []string           // the suffixes of the counters that it has parked
 }
 
 func (s *Service) newMover(w *worker, file *loaded, prefix *engine.Key, id []byte, as policy.Assignments) mover {
 	e := w.shard.Engine()
 	return mover{
 		Account: policy.Account{Resolver: &w.resolver, Set: file.Set, Now: e.Now()},
-		service: s, worker: w, engine: e, prefix: prefix, id: id, as: as, sparesPlans: s.PlanInCall.Load(),
+		service: s, worker: w, engine: e, prefix: prefix, id: id, as: as,
 	}
 }
 
 // A change is a limit whose usage may be in another counter than its own.
 type change struct {
 	policy *policy.Policy
+	from   *policy.Limit // nil unless the assignments have changed
 	to     *policy.Limit
-	key    *engine.Key   // of to
-	from   *policy.Limit // until this command; nil unless the command has changed the assignments
+	terms  policy.Assignments // under which to applies
+	key    engine.Key         // of to
+	at     int64              // when the assignments changed, or else the latest time at which the rule did, in Unix ns
 }
 
-// A source is a counter that a limit had under another rule.
-type source struct {
-	key     engine.Key
-	counter []byte // as a ticket names it
-	limit   gcra.Limit
-	count   policy.Count
-	stays   bool // calls that name a plan may still count in it
-}
-
-// siblings is the memory in which a worker lists the keys of one limit.
-type siblings struct {
-	text    []byte
-	keys    [][]byte
-	sources []source
-}
-
-// keysOf returns the live keys that a limit has under any rule. They are valid until the next call.
-func (w *worker) keysOf(key *engine.Key, isWindow bool) [][]byte {
-	s := &w.siblings
-	s.text, s.keys = s.text[:0], s.keys[:0]
-	w.shard.Engine().EachSibling(key, isWindow, func(sibling []byte) {
-		s.text = append(s.text, sibling...)
-		s.keys = append(s.keys, s.text[len(s.text)-len(sibling):])
+// moveAll moves the usage of every limit whose rule differs between two sets of assignments, as of that time.
+func (m *mover) moveAll(before, after policy.Assignments, at int64) {
+	keyOf := func(l *policy.Limit) engine.Key { return m.service.counterKey(m.prefix, l.KeySuffix) }
+	hasUsage := func(l *policy.Limit) bool { return len(m.worker.keysOf(new(keyOf(l)), l.Rule.Window)) > 0 }
+	m.EachChange(before, after, hasUsage, func(p *policy.Policy, from, to *policy.Limit) {
+		if key := keyOf(from); !m.engine.Live(key) { // an edit of the file may have come first
+			m.move(&change{policy: p, to: from, terms: before, key: key, at: at})
+		}
+		m.move(&change{policy: p, from: from, to: to, terms: after, key: keyOf(to), at: at})
 	})
-	return s.keys
 }
 
-// sources returns the counters whose usage belongs in the limit's own, and the fullest of them, or nil. There are several only
-// if an earlier release has left them, or calls have named plans.
-func (m *mover) sources(c *change) (all []source, fullest *source) {
-	all = m.worker.siblings.sources[:0]
-	for _, key := range m.worker.keysOf(c.key, c.to.Rule.Window) {
-		if bytes.Equal(key, c.key.Bytes) {
-			continue
-		}
-		if s, ok := m.read(c, key); ok {
-			all = append(all, s)
-		}
-	}
-	m.worker.siblings.sources = all
-	for i := range all {
-		if fullest == nil || all[i].count.Used > fullest.count.Used {
-			fullest = &all[i]
-		}
-	}
-	return all, fullest
-}
-
-// read returns a sibling of the limit's key as a source, unless it is none.
-func (m *mover) read(c *change, key []byte) (s source, ok bool) {
-	if !bytes.HasPrefix(key, c.key.Bytes[:len(m.prefix.Bytes)+len(c.to.Stem())]) {
-		return s, false // it has the same hash by chance
-	}
-	suffix := key[len(m.prefix.Bytes):]
-	s.key, s.counter = engine.Key{DB: c.key.DB, Hash: c.key.Hash, Bytes: key}, suffix[len(":")+len(c.policy.Name):]
-	limit := m.Resolver.OfCounter(s.counter)
-	if limit == nil || limit.Window != c.to.Rule.Window {
-		return s, false
-	}
-	// Moving a month to another billing day and back loses nothing, whereas moving it to a day would end it at midnight.
-	isAsLong := limit.Calendar != nil && c.to.Rule.Calendar != nil && limit.Calendar.Period == c.to.Rule.Calendar.Period
-	mayStillCount := !isAsLong && m.mayBeNamed(c) && m.IsOfLine(c.policy, m.as, suffix)
-	if mayStillCount && c.from == nil {
-		return s, false
-	}
-	s.stays = mayStillCount && limit.Window // a bucket that stayed would bring its usage back if the change is undone
-
-	wasInForce, last := c.from != nil && string(suffix) == c.from.KeySuffix, cmp.Or(c.from, c.to)
-	s.limit, s.count = *limit, policy.Count{Calendar: limit.Calendar, Allowance: last.Rule.Count, At: m.Now}
-	if !wasInForce && m.as.BeganAnew(last) {
-		return s, c.from != nil // it has no usage to give, and only a further change removes it
-	}
-	if limit.Calendar != nil { // a count tells a large usage from an end that the zone data has moved
-		s.limit.Count = min(last.Rule.Count, int64(calendar.Shortest(limit.Calendar.Period)))
-	}
-	standing, tatNanos, err := m.engine.Standing(&s.key, &s.limit)
-	if err != nil {
-		return s, false
-	}
-	changedAt := max(last.Edit.At, m.as.LastEnd(c.to, m.Now))
-	isPastChange := !wasInForce && !mayStillCount && 0 < changedAt && changedAt < m.Now
-	if isPastChange && limitstate.MayDateFrom(&s.limit, changedAt, m.Now, m.Now+int64(standing.FullNanos)) {
-		if s.count.At = changedAt; !limit.Window {
-			standing, _ = s.limit.Standing(tatNanos, changedAt)
-		}
-	}
-	s.count.Used = usedOf(standing)
-	return s, true
-}
-
-// mayBeNamed reports whether the caller's calls can choose among the rules of the limit by naming a plan.
-func (m *mover) mayBeNamed(c *change) bool {
-	return m.sparesPlans && !c.to.IsOverride && !m.Resolver.Choose(m.Set, c.policy, nil, m.as, m.Now).PlanAssigned
-}
-
-// move gives a limit the usage that it has under other rules, and removes their counters.
+// move gives a limit the usage that it has under other rules. Their counters go, unless it cannot hold all that they have.
 func (m *mover) move(c *change) {
+	isLowered := c.from != nil && c.from.KeySuffix == c.to.KeySuffix && c.to.Rule.Burst < c.from.Rule.Burst
+	if !c.to.Rule.Window && (isLowered || m.as.IsParked(c.to.KeySuffix)) {
+		m.setAside(c)
+	}
+	m.as = m.as.Unpark(c.to.KeySuffix)
 	all, fullest := m.sources(c)
+	if fullest != nil && fullest.count.Used > 0 {
+		m.as, c.to = m.KeepMonth(m.as, fullest.limit.Calendar, m.Now, c.to)
+	} else if c.from != nil {
+		m.as, c.to = m.KeepMonth(m.as, m.as.CalendarOf(c.to, c.from.KeySuffix, c.from.Rule.Calendar), c.at, c.to)
+	}
 	if fullest == nil {
 		return
 	}
@@ -153,28 +77,39 @@ func (m *mover) move(c *change) {
 		m.as, used = m.Carry(m.as, fullest.count, c.to)
 	}
 	m.write(func() {
-		m.book(c, used, fullest.count.At) // first, so that a crash in between loses nothing
-		for i := range all {
-			if !all[i].stays {
-				m.engine.Delete(all[i].key)
-			}
-			m.moveHolds(c, &all[i], used)
+		if !m.book(&c.key, c.to, used, fullest.count.At) { // first, so that a crash in between loses nothing
+			fullest = nil
 		}
+		for i := range all {
+			s := &all[i]
+			if s.stays = policy.Outlasts(&s.limit, s.count.Used, c.to); s.stays {
+				m.as, m.parked = m.as.Park(s.suffix, s.emptyAt), append(m.parked, s.suffix)
+			} else {
+				m.as = m.as.Unpark(s.suffix)
+				m.engine.Delete(s.key)
+			}
+		}
+		m.moveHolds(c, all, fullest, used)
 	})
 }
 
-// cut leaves a bucket with no more usage than its burst, as of the time at which that was lowered.
-func (m *mover) cut(c *change, at int64) {
-	own := source{key: *c.key, counter: c.to.Counter, limit: c.to.Arguments}
-	standing, _, err := m.engine.Standing(&own.key, &own.limit)
-	if err != nil || standing.Owed == 0 {
+// setAside moves a bucket out of its key if it has used more than its new burst, so that it is a source like any other.
+func (m *mover) setAside(c *change) {
+	_, tatNanos, err := m.engine.Standing(&c.key, &c.to.Arguments)
+	then, _ := c.to.Arguments.Standing(tatNanos, c.at)
+	if err != nil || then.Owed == 0 {
 		return
 	}
-	own.count.Used = usedOf(standing)
+	aside := change{policy: c.policy, to: c.to.Aside()}
+	aside.key, m.as = m.service.counterKey(m.prefix, aside.to.KeySuffix), m.as.Unpark(aside.to.KeySuffix)
+	own := []source{{counter: c.to.Counter, limit: c.to.Arguments, count: policy.Count{Used: usedOf(then)}}}
 	m.write(func() {
-		m.engine.Delete(own.key)
-		m.book(c, standing.Limit, at)
-		m.moveHolds(c, &own, standing.Limit)
+		booked := &own[0]
+		if !m.book(&aside.key, aside.to, usedOf(then), c.at) {
+			booked = nil
+		}
+		m.engine.Delete(c.key)
+		m.moveHolds(&aside, own, booked, usedOf(then))
 	})
 }
 
@@ -183,33 +118,51 @@ func (m *mover) write(writes func()) {
 	m.engine.Treat(engine.Excused|engine.Durable, writes)
 }
 
-// book raises the limit's own counter to what is left of tokens that were used at that time.
-func (m *mover) book(c *change, used, at int64) {
-	r := engine.Request{Key: *c.key, Limit: c.to.Arguments}
-	own, _, _ := m.engine.Standing(&r.Key, &r.Limit) // a value of another type fails the next call
-	if further := used - usedOf(own); further > 0 {
-		m.engine.NoteKey(&r.Key)
-		m.engine.Treat(engine.Uncounted, func() { debit(m.engine, &r, further, time.Duration(m.Now-at), new(gcra.Decision)) })
+// book raises a limit's counter to what is left of tokens that were used at that time. It returns false if the counter has more.
+func (m *mover) book(key *engine.Key, l *policy.Limit, used, at int64) (isBooked bool) {
+	r := engine.Request{Key: *key, Limit: l.Arguments}
+	if !l.Rule.Window {
+		return m.engine.RaiseBucket(&r.Key, &r.Limit, used, at)
 	}
+	age := time.Duration(m.Now - at)
+	if l.Rule.Kind == gcra.Fixed {
+		age = noAge // Carry has found that the count goes on
+	}
+	own, _, _ := m.engine.Standing(&r.Key, &r.Limit) // a value of another type fails the next call
+	further := used - usedOf(own)
+	if further > 0 {
+		m.engine.NoteKey(&r.Key)
+		m.engine.Treat(engine.Uncounted, func() { debit(m.engine, &r, further, age, new(gcra.Decision)) })
+	}
+	return further > 0
 }
 
-// moveHolds lets the caller's open tickets settle in the limit's own counter, which has taken so many tokens from a source.
-func (m *mover) moveHolds(c *change, s *source, taken int64) {
+// moveHolds lets the caller's open tickets settle in each counter that has their tokens, and in no other. booked is the source
+// of which the limit's own counter has taken so many tokens in the place of its own, or nil.
+func (m *mover) moveHolds(c *change, sources []source, booked *source, taken int64) {
 	if m.engine.OpenTickets() == 0 {
 		return
 	}
-	own, _, _ := m.engine.Standing(c.key, &c.to.Arguments)
-	move := limitstate.Move{From: &s.limit, To: &c.to.Arguments, End: m.Now + int64(own.FullNanos)}
-	if taken == 0 {
-		move.Dropped = math.MaxInt64
-	} else if !s.limit.Window {
-		move.Dropped = max(0, s.count.Used-taken)
-	}
-	m.service.rewriteHolds(m.engine, m.prefix, m.id, c.policy.Name, func(h *limitstate.Hold, atNanos int64) (remains bool) {
-		if !bytes.Equal(h.Counter, s.counter) {
-			return true
+	move := limitstate.Move{To: &c.to.Arguments}
+	if booked != nil {
+		own, _, _ := m.engine.Standing(&c.key, move.To)
+		if move.From, move.End = &booked.limit, m.Now+int64(own.FullNanos); !c.to.Rule.Window {
+			move.Dropped = booked.count.Used - taken
 		}
-		h.Counter = c.to.Counter
-		return h.Follow(&move, atNanos, m.Now)
+	}
+	m.service.rewriteHolds(m.engine, m.prefix, m.id, c.policy.Name, func(holds []limitstate.Hold, h limitstate.Hold, at int64) []limitstate.Hold {
+		i := slices.IndexFunc(sources, func(s source) bool { return bytes.Equal(h.Counter, s.counter) })
+		switch isOwn := bytes.Equal(h.Counter, c.to.Counter); {
+		case h.Took == 0, i < 0 && (!isOwn || booked == nil):
+			return append(holds, h)
+		case isOwn:
+			return holds
+		case sources[i].stays:
+			holds = append(holds, h)
+		}
+		if h.Counter = c.to.Counter; &sources[i] == booked && h.Follow(&move, at, m.Now) {
+			holds = append(holds, h)
+		}
+		return holds
 	})
 }

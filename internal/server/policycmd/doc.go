@@ -16,8 +16,9 @@
 // # Changes of a rule
 //
 // A limit's usage moves to the counter of its new rule (carry.go). CL.ASSIGN and CL.UNASSIGN move it at once.
-// After an edit of the file or the end of a temporary assignment, the caller's next call moves it, as of the time
-// of that change (catchup.go). Until then CL.USAGE and CL.SCAN show it as if it had moved.
+// After an edit of the file or the end of a temporary assignment, the caller's next command moves it, as of the time
+// of that change (catchup.go). Until then CL.USAGE and CL.SCAN show it as if it had moved. No reply depends on anything but the
+// call, its callers' keys, the policies in force and the time.
 //
 // # Tickets
 //

@@ -32,16 +32,20 @@ func (s *Service) forgetHolds(e *engine.Engine, prefix *engine.Key, id []byte, o
 	})
 }
 
-// rewriteHolds lets a function change or drop each hold that an identity has in a policy, however many there are.
+// rewriteHolds lets a function replace each hold that an identity has in a policy, however many there are. The function
+// appends what takes the hold's place. A full record keeps the last of two.
 func (s *Service) rewriteHolds(
-	e *engine.Engine, prefix *engine.Key, id []byte, policyName string, rewrite func(h *limitstate.Hold, atNanos int64) (remains bool),
+	e *engine.Engine, prefix *engine.Key, id []byte, policyName string,
+	rewrite func(holds []limitstate.Hold, h limitstate.Hold, atNanos int64) []limitstate.Hold,
 ) {
 	caller := CallerHash(id)
 	s.rewriteTickets(e, prefix.DB, id, math.MaxInt, func(r *limitstate.Record) {
-		holds := r.Holds[:0]
-		for _, h := range r.Holds {
-			if t := &r.Triples[h.Triple]; t.Caller != caller || string(t.Policy) != policyName || rewrite(&h, r.AtNanos) {
+		var holds []limitstate.Hold
+		for i, h := range r.Holds {
+			if t := &r.Triples[h.Triple]; t.Caller != caller || string(t.Policy) != policyName {
 				holds = append(holds, h)
+			} else if holds = rewrite(holds, h, r.AtNanos); len(holds)+len(r.Holds[i+1:]) > limitstate.MaxRecordItems {
+				holds = slices.Delete(holds, len(holds)-2, len(holds)-1)
 			}
 		}
 		r.Holds = holds

@@ -45,12 +45,11 @@ type Check struct {
 	isExempt       bool
 	blockEndMillis int64 // 0: the identity is not blocked
 	isUsual        bool  // every limit can refuse, and every quantity is above 0
-	isPlain        bool  // it is usual, and has no exemption, block, ban, changed limit, unknown plan, stray top-up or cut
+	isPlain        bool  // it is usual, and has no exemption, block, ban, changed limit, unknown plan or due move
 	hasAssigned    bool  // an assignment has changed a limit
 	hasUnknown     bool  // as in policy.Choice, for any part
 	namesPlan      bool  // a part does
-	hasStrayTopUp  bool  // as in policy.Choice, for any part
-	hasCut         bool  // a part's policy has a policy.Cut that still matters, or its Choice a due one
+	hasDueMove     bool  // as in policy.Choice, for any part
 
 	// These have an element for each limit of all parts.
 	limits    []chosen
@@ -187,14 +186,14 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 		}
 	}
 	mayBan := false
-	c.hasStrayTopUp, c.hasCut = false, false
+	c.hasDueMove = false
 	for i := range c.parts {
 		p := &c.parts[i]
 		limits, planAssigned := p.policy.Limits, false
 		if len(as) > 0 || len(p.plan) > 0 {
 			choice := resolver.Choose(c.file.Set, p.policy, p.plan, as, c.engine.Now())
 			limits, planAssigned, c.hasUnknown = choice.Limits, choice.PlanAssigned, c.hasUnknown || choice.Unknown
-			c.hasStrayTopUp, c.hasCut = c.hasStrayTopUp || choice.HasStrayTopUp, c.hasCut || choice.HasDueCut
+			c.hasDueMove = c.hasDueMove || choice.HasDueMove
 		}
 		if len(c.limits)+len(limits) > engine.MaxLimits {
 			return engine.ErrTooManyLimits
@@ -214,8 +213,7 @@ func (s *Service) choose(c *Check, resolver *policy.Resolver, as policy.Assignme
 			mayBan = true
 		}
 	}
-	c.isPlain = c.isUsual && !c.isExempt && c.blockEndMillis == 0 && !mayBan && !c.hasAssigned && !c.hasUnknown &&
-		!c.hasStrayTopUp && !c.hasCut
+	c.isPlain = c.isUsual && !c.isExempt && c.blockEndMillis == 0 && !mayBan && !c.hasAssigned && !c.hasUnknown && !c.hasDueMove
 	return nil
 }
 

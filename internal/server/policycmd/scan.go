@@ -1,6 +1,7 @@
 package policycmd
 
 import (
+	"bytes"
 	"math/bits"
 
 	"github.com/cellserver/cellserver/gcra"
@@ -47,6 +48,14 @@ type Scan struct {
 	percent int64 // -1: not USED
 
 	listed map[string]bool // the prefixes of the first identities
+	behind []lag           // that the step has met
+}
+
+// A lag is a counter of another rule than the one that its limit has now.
+type lag struct {
+	prefix []byte
+	policy *policy.Policy
+	name   string
 }
 
 // NewScan reads the words after the cursor. list is called for each identity that the Scan finds.
@@ -134,9 +143,17 @@ func (scan *Scan) Step(shard int, cursor uint64) (next uint64) {
 		}
 	}
 	if count == 0 {
-		return e.ScanSegment(scan.db, cursor, visit)
+		next = e.ScanSegment(scan.db, cursor, visit)
+	} else {
+		next = e.Scan(scan.db, cursor, count, visit)
 	}
-	return e.Scan(scan.db, cursor, count, visit)
+	for _, l := range scan.behind { // visit must not write
+		if scan.isUsedAfterMove(e, w, l) {
+			scan.found(l.prefix)
+		}
+	}
+	scan.behind = scan.behind[:0]
+	return next
 }
 
 // hasAssignment reports whether stored assignments have one that the Scan wants.
@@ -163,8 +180,8 @@ func (scan *Scan) isBan(suffix []byte) bool {
 	return p != nil && p.BanSuffix == string(suffix)
 }
 
-// isUsed reports whether a key is the counter of a fixed window whose limit has reached the percentage, or will
-// have once the usage has moved to its present rule.
+// isUsed reports whether a key is the counter of a fixed window whose limit has reached the percentage. It notes one
+// whose usage may have yet to move.
 func (scan *Scan) isUsed(e *engine.Engine, w *worker, prefix, suffix []byte, tatNanos int64) bool {
 	policyName, name, shape, ok := policykey.Split(suffix)
 	if !ok || !policy.IsWindowShape(shape) {
@@ -179,18 +196,43 @@ func (scan *Scan) isUsed(e *engine.Engine, w *worker, prefix, suffix []byte, tat
 	if l == nil || l.Rule.Unlimited || !l.Rule.Window || l.Rule.Kind != gcra.Fixed {
 		return false
 	}
-	standing, err := l.Arguments.Standing(tatNanos, e.Now())
 	if l.KeySuffix != string(suffix) {
-		standing, err = scan.service.standingAfterMove(w, scan.file, &key, as, p, l), nil
+		scan.behind = append(scan.behind, lag{bytes.Clone(prefix), p, l.Name})
+		return false
 	}
-	return err == nil && usedOf(standing) > 0 && reaches(standing, scan.percent)
+	standing, err := l.Arguments.Standing(tatNanos, e.Now())
+	return err == nil && reaches(standing, scan.percent)
 }
 
-// reaches reports whether used·100 >= limit·percent. Either product can need more than 64 bits.
+// isUsedAfterMove reports whether a limit will reach the percentage through the usage that moves at the caller's next call.
+func (scan *Scan) isUsedAfterMove(e *engine.Engine, w *worker, lag lag) (isUsed bool) {
+	prefix := scan.service.shards.Key(scan.db, lag.prefix)
+	as, _ := readAssignments(e, &prefix) // isUsed has found them sound
+	m := scan.service.newMover(w, scan.file, &prefix, nil, as)
+	limit := func() *policy.Limit { return w.resolver.Reachable(m.Set, lag.policy, []byte(lag.name), m.as, m.Now) }
+	key := scan.service.counterKey(&prefix, limit().KeySuffix)
+	hasReached := func() bool {
+		standing, _, err := e.Standing(&key, &limit().Arguments)
+		return err == nil && reaches(standing, scan.percent)
+	}
+	if hasReached() {
+		return false // its own counter lists it
+	}
+	e.Treat(engine.Supposed, func() {
+		if m.applyEnds(); !e.Live(key) || m.as.IsParked(limit().KeySuffix) {
+			m.move(&change{policy: lag.policy, to: limit(), terms: as, key: key, at: m.Now})
+		}
+		m.as = m.Follow(m.as, lag.policy)
+		isUsed = hasReached()
+	})
+	return isUsed
+}
+
+// reaches reports whether used > 0 and used·100 >= limit·percent. Either product can need more than 64 bits.
 func reaches(s gcra.Standing, percent int64) bool {
 	usedHi, usedLo := bits.Mul64(uint64(usedOf(s)), 100)
 	hi, lo := bits.Mul64(uint64(s.Limit), uint64(percent))
-	return usedHi > hi || usedHi == hi && usedLo >= lo
+	return usedOf(s) > 0 && (usedHi > hi || usedHi == hi && usedLo >= lo)
 }
 
 // found lists an identity. One that is stored as a hash is listed as the prefix of its keys, so that a

@@ -22,7 +22,7 @@ type Service struct {
 	// CalendarInCall is set for good when a call has brought its own limit that follows the calendar.
 	// On the fast path, the caches of parsed limits set it at a miss, so it costs a call nothing.
 	CalendarInCall atomic.Bool
-	// PlanInCall is set for good when a call has named a plan, which cellserver usage has to allow for.
+	// PlanInCall is set for good when a call has named a plan, which cellserver usage has to allow for. No decision reads it.
 	PlanInCall atomic.Bool
 	// Now returns the time of the shards' next calls, in Unix ns.
 	Now func() int64

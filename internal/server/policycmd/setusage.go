@@ -36,9 +36,10 @@ func (s *Service) setUsage(call Call, out *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	if as, err = s.catchUpPolicy(w, p, as); err != nil { // a top-up must be in the period of the new usage
+	if as, err = s.catchUpPolicies(w, as, p); err != nil { // a top-up must be in the period of the new usage
 		return err
 	}
+	l, _ = policy.Named(w.resolver.Choose(c.file.Set, p.policy, p.plan, as, e.Now()).Limits, name) // and so must its end
 	m, key := s.newMover(w, c.file, &c.key, call.Args[1], as), s.counterKey(&c.key, l.KeySuffix)
 	before, _, _ := e.Standing(&key, &l.Arguments)
 	e.Treat(engine.Durable, func() {
@@ -46,9 +47,12 @@ func (s *Service) setUsage(call Call, out *resp.Writer) error {
 			e.Delete(engine.Key{DB: key.DB, Hash: key.Hash, Bytes: sibling})
 		}
 		e.Delete(key) // it may hold a value of another type
-		m.book(&change{to: l, key: &key}, used, m.Now)
-		s.rewriteHolds(e, &c.key, m.id, l.Policy, func(h *limitstate.Hold, _ int64) (remains bool) {
-			return !bytes.HasPrefix(h.Counter, []byte(":"+l.Name+":"))
+		m.book(&key, l, used, m.Now)
+		s.rewriteHolds(e, &c.key, m.id, l.Policy, func(holds []limitstate.Hold, h limitstate.Hold, _ int64) []limitstate.Hold {
+			if bytes.HasPrefix(h.Counter, []byte(":"+l.Name+":")) {
+				return holds
+			}
+			return append(holds, h)
 		})
 	})
 	if usedOf(before) != used {

@@ -169,7 +169,7 @@ func (c *Check) chooseRule(resolver *policy.Resolver) error {
 	quantity := c.parts[0].quantity
 	c.limits = append(c.limits[:0], chosen{Limit: l})
 	c.requests = append(c.requests[:0], engine.Request{Key: c.key, Limit: l.Arguments, Quantity: quantity})
-	c.isExempt, c.blockEndMillis, c.hasAssigned, c.hasUnknown, c.hasCut = false, 0, false, false, false
+	c.isExempt, c.blockEndMillis, c.hasAssigned, c.hasUnknown, c.hasDueMove = false, 0, false, false, false
 	c.isChosen, c.isUsual = true, !l.NeverRefuses && quantity > 0
 	return nil
 }

@@ -21,7 +21,7 @@ func (s *Service) Usage(call Call, out *resp.Writer) error {
 	e.Treat(engine.Supposed, func() {
 		changes := e.ChangeCount()
 		for i := 0; err == nil && i < len(parts); i++ {
-			as, err = s.catchUpPolicy(w, parts[i], as)
+			as, err = s.catchUpPolicies(w, as, parts[i])
 		}
 		if e.ChangeCount() != changes {
 			call.Tally = nil // it has the tickets under their former counters

@@ -192,8 +192,7 @@ func (c customer) changeTo(assignments policy.Assignments) customer {
 		old := c.limits(p)
 		for _, to := range after.limits(p) {
 			from, _ := policy.Named(old, []byte(to.Name))
-			sharesCount := from != nil && from.Rule.Window == to.Rule.Window && !to.Concurrent
-			if !sharesCount || !policy.MovesUsage(from, to) {
+			if from == nil || to.Concurrent || !policy.MovesUsage(from, to) || !policy.TakesUsage(&from.Arguments, &to.Arguments) {
 				continue
 			}
 			count := policy.Count{Calendar: from.Rule.Calendar, Allowance: from.Rule.Count, Used: c.used(from), At: c.Now}
