@@ -117,7 +117,9 @@ func (ac Account) EachChange(before, after Assignments, hasUsage func(*Limit) bo
 			if hasSameCycle && !MovesUsage(from, to) {
 				continue
 			}
-			if day := dayOnCycle(to, cycle); (day == 0 || day != dayOnCycle(from, oldCycle)) && !hasUsage(to) {
+			day := dayOnCycle(to, cycle)
+			hasMonthToKeep := day != 0 && (day == dayOnCycle(from, oldCycle) || after.Find(monthEndSubjectOf(to)) != nil)
+			if !hasMonthToKeep && !hasUsage(to) {
 				continue
 			}
 			from, to = ac.Resolver.onCycle(new(Choice), from, oldCycle), ac.Resolver.onCycle(new(Choice), to, cycle)

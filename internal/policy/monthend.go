@@ -32,6 +32,9 @@ func shareBillingDay(a, b *gcra.Calendar) bool {
 // had at that time. If the billing day is the same, the count ends when that month does by the new calendar, or by the old one
 // if that time has passed.
 func (ac Account) KeepMonth(as Assignments, from *gcra.Calendar, at int64, to *Limit) (Assignments, *Limit) {
+	if billingDay(from) != 0 && billingDay(to.Rule.Calendar) != 0 {
+		as = as.Without(monthEndSubjectOf(to))
+	}
 	if shareBillingDay(from, to.Rule.Calendar) {
 		const halfMonth = int64(14 * 24 * time.Hour)
 		oldEnd, own := uncached(from).End(at), uncached(to.Rule.Calendar)
@@ -40,7 +43,7 @@ func (ac Account) KeepMonth(as Assignments, from *gcra.Calendar, at int64, to *L
 		if end <= ac.Now {
 			end = oldEnd
 		}
-		if as = as.Without(monthEndSubjectOf(to)); end > ac.Now && end != running {
+		if end > ac.Now && end != running {
 			value := fmt.Appendf(nil, "%d %s", end/nanosPerMilli, to.KeySuffix[to.StemBytes:])
 			as = as.With(limitstate.Assignment{Subject: []byte(monthEndSubjectOf(to)), Value: value, EndMillis: min(end, running) / nanosPerMilli})
 		}

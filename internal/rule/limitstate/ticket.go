@@ -30,7 +30,7 @@ type Hold struct {
 	Triple     int    // index in Triples
 	Counter    []byte // names the counter, given the triple
 	Took       int64  // the estimate, or less if the limit never refuses or a Move has dropped some
-	LastsNanos int64  // from AtNanos until the tokens no longer count; 0 for a fixed window, unless they have moved there
+	LastsNanos int64  // from AtNanos until the tokens no longer count; 0 for a fixed window, unless they or its end have moved
 }
 
 // Bounds on a Record's lists and texts.

@@ -102,7 +102,7 @@ func (m *mover) setAside(c *change) {
 	}
 	aside := change{policy: c.policy, to: c.to.Aside()}
 	aside.key, m.as = m.service.counterKey(m.prefix, aside.to.KeySuffix), m.as.Unpark(aside.to.KeySuffix)
-	own := []source{{counter: c.to.Counter, limit: c.to.Arguments, count: policy.Count{Used: usedOf(then)}}}
+	own := []source{{counter: c.to.Counter, limit: c.to.Arguments, count: policy.Count{Used: usedOf(then), At: c.at}}}
 	m.write(func() {
 		booked := &own[0]
 		if !m.book(&aside.key, aside.to, usedOf(then), c.at) {
@@ -143,11 +143,11 @@ func (m *mover) moveHolds(c *change, sources []source, booked *source, taken int
 	if m.engine.OpenTickets() == 0 {
 		return
 	}
-	move := limitstate.Move{To: &c.to.Arguments}
+	move, movedAt := limitstate.Move{To: &c.to.Arguments}, m.Now
 	if booked != nil {
 		own, _, _ := m.engine.Standing(&c.key, move.To)
 		if move.From, move.End = &booked.limit, m.Now+int64(own.FullNanos); !c.to.Rule.Window {
-			move.Dropped = booked.count.Used - taken
+			move.Dropped, movedAt = booked.count.Used-taken, booked.count.At
 		}
 	}
 	m.service.rewriteHolds(m.engine, m.prefix, m.id, c.policy.Name, func(holds []limitstate.Hold, h limitstate.Hold, at int64) []limitstate.Hold {
@@ -160,7 +160,7 @@ func (m *mover) moveHolds(c *change, sources []source, booked *source, taken int
 		case sources[i].stays:
 			holds = append(holds, h)
 		}
-		if h.Counter = c.to.Counter; &sources[i] == booked && h.Follow(&move, at, m.Now) {
+		if h.Counter = c.to.Counter; &sources[i] == booked && h.Follow(&move, at, movedAt) {
 			holds = append(holds, h)
 		}
 		return holds

@@ -68,6 +68,8 @@ func (rec *record) add(c *Check) {
 		}
 		if limit := &l.Arguments; hold.Took > 0 && (!limit.Window || limit.Kind != gcra.Fixed) {
 			hold.LastsNanos = max(0, d.TAT-rec.AtNanos)
+		} else if hold.Took > 0 && limit.Calendar != nil && limit.Calendar.FixedEnd != 0 {
+			hold.LastsNanos = limit.Calendar.FixedEnd - rec.AtNanos
 		}
 		rec.Holds = append(rec.Holds, hold)
 	}

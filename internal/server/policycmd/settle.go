@@ -85,10 +85,9 @@ func (s *Service) counterOf(w *worker, c *Check, h *limitstate.Hold) (*engine.Re
 	if i := c.limitOf(h); i >= 0 {
 		return &c.requests[i], &c.decisions[i]
 	}
-	for i := 0; h.Took == 0 && c.rule == nil && i < len(c.limits); i++ { // it has no tokens in the old counter
-		if bytes.HasPrefix(h.Counter, []byte(":"+c.limits[i].Name+":")) {
-			return &c.requests[i], &c.decisions[i]
-		}
+	i := slices.IndexFunc(c.limits, func(l chosen) bool { return c.rule == nil && bytes.HasPrefix(h.Counter, []byte(":"+l.Name+":")) })
+	if i >= 0 && h.Took == 0 { // it has no tokens in the old counter
+		return &c.requests[i], &c.decisions[i]
 	}
 	limit := w.resolver.OfCounter(h.Counter)
 	if limit == nil {
@@ -98,7 +97,11 @@ func (s *Service) counterOf(w *worker, c *Check, h *limitstate.Hold) (*engine.Re
 	if c.rule != nil {
 		return req, new(gcra.Decision)
 	}
-	req.Key = s.counterKey(&c.key, ":"+c.parts[0].policy.Name+string(h.Counter))
+	suffix := ":" + c.parts[0].policy.Name + string(h.Counter)
+	if req.Key = s.counterKey(&c.key, suffix); i >= 0 {
+		as, _ := w.decode(c.chosenFor, c.engine) // resolve has found them sound
+		req.Limit.Calendar = as.CalendarOf(c.limits[i].Limit, suffix, limit.Calendar)
+	}
 	c.engine.NoteKey(&req.Key)
 	return req, new(gcra.Decision)
 }
