@@ -47,7 +47,11 @@ func (t *Table) mayEvict(s *segment, record uint32, value int64, expiringOnly bo
 func (t *Table) countBytes(s *segment, record uint32, value int64, change int) {
 	class, bytes := s.classOf(record, value), slotBytes+s.recordBytes(record)
 	t.classBytes[class] += change * bytes
-	if class == pinned && value != Never {
+	if class != pinned {
+		return
+	}
+	t.countInTally(s, record, change)
+	if value != Never {
 		t.countTicket(s, record, bytes, change)
 	}
 }

@@ -30,6 +30,7 @@ type Table struct {
 	classBytes   [classes]int // of slots and records; counted only with data
 	marks        marks
 	tickets      ticketCount
+	tally        tally
 
 	visited Use    // see VisitedUse
 	dice    uint64 // of Candidates
@@ -68,7 +69,7 @@ func (t *Table) Clear() {
 		hash: t.hash, directory: []*segment{newSegment(0, 0, t.hasData)}, deepest: 1, segments: 1,
 		leaving: leaving, leavingBytes: t.leavingBytes + t.groupPool.bytes + t.arenaPool.bytes,
 		moves: t.moves, rebuilds: t.rebuilds + 1, reclaimed: t.reclaimed, hasData: t.hasData,
-		tickets: ticketCount{tell: t.tickets.tell},
+		tickets: ticketCount{tell: t.tickets.tell}, tally: tally{includes: t.tally.includes},
 	}
 }
 

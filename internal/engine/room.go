@@ -22,9 +22,13 @@ const (
 	// ForNewKeys refuses the keys of long limits, settled tickets of over ShortLife, and long plain strings.
 	// Without KeepLongLimits, every key counts as long.
 	ForNewKeys
-	// ForKnownCallers also refuses what known callers add: assignments, open tickets, shorter settled
-	// tickets and permits, and the growth of a value.
+	// ForKnownCallers also refuses what known callers add: open tickets, shorter settled tickets and
+	// permits, and the growth of a value.
 	ForKnownCallers
+	// ForAssignments also refuses a caller's first assignment. It comes before the next, so that the caller's first call has room.
+	ForAssignments
+	// ForAssignedCallers also refuses what assigned callers add, whom the shortages above spare: see assigned.go.
+	ForAssignedCallers
 	// ForBlocks also refuses the assignment that blocks a caller, with which an operator ends a flood.
 	ForBlocks
 )
@@ -41,12 +45,13 @@ type footprint struct {
 	bytes     int
 }
 
-func (e *Engine) footprintOf(key *Key, v Value, use keyspace.Use) footprint {
+// footprintOf takes what claimOf has returned for the key.
+func (e *Engine) footprintOf(key *Key, v Value, use keyspace.Use, claim Shortage) footprint {
 	isShortKey := e.keepsLong && use != 0
 	if v.ExpiryMillis == absent.ExpiryMillis || isShortKey {
 		return footprint{}
 	}
-	f := footprint{ForNewKeys, keyspace.EntryBytes(len(key.Bytes))}
+	f := footprint{claim, keyspace.EntryBytes(len(key.Bytes))}
 	kind := limitstate.KindOf(v.Bytes)
 	switch {
 	case v.IsTAT():
@@ -60,10 +65,27 @@ func (e *Engine) footprintOf(key *Key, v Value, use keyspace.Use) footprint {
 	isOfRequest := slot.IsTicket(key.Bytes) || limitstate.IsPermits(v.Bytes)
 	// An open ticket lasts only until its request is settled. The libraries give each one a day, just in case.
 	isOpenTicket := slot.IsTicket(key.Bytes) && !v.IsTAT()
-	if isOpenTicket || (isOfRequest && e.endsSoon(v.ExpiryMillis)) || limitstate.IsAssignments(v.Bytes) {
-		f.refusedAt = ForKnownCallers
+	switch {
+	case isOfRequest && e.undo.isVouched:
+		f.refusedAt = ForAssignedCallers
+	case isOpenTicket, isOfRequest && e.endsSoon(v.ExpiryMillis):
+		f.refusedAt = max(claim, ForKnownCallers)
+	case limitstate.IsAssignments(v.Bytes):
+		f.refusedAt = max(claim, ForAssignments)
 	}
 	return f
+}
+
+// claimOf returns the first shortage that may refuse a key, whatever its value. An undo log must be open.
+func (e *Engine) claimOf(key *Key) Shortage {
+	switch {
+	case e.isOfAssignedCaller(key):
+		return ForAssignedCallers
+	case e.undo.isVouched:
+		// No more than this, or one assigned name in each call of a flood would open the room that is kept.
+		return ForKnownCallers
+	}
+	return ForNewKeys
 }
 
 // MayNeedRoom reports whether any shortage could refuse a call on a limit. One that cannot needs no UndoLog.
@@ -104,5 +126,5 @@ func (e *Engine) FindsRoom(r *Request) bool {
 	if e.undo == nil || r.Quantity < 0 || e.alwaysHasRoom(&r.Limit) || e.isKept(&r.Key) {
 		return true
 	}
-	return !e.undo.refuses(ForNewKeys, keyspace.EntryBytes(len(r.Key.Bytes)))
+	return !e.undo.refuses(e.claimOf(&r.Key), keyspace.EntryBytes(len(r.Key.Bytes)))
 }

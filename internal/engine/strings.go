@@ -106,6 +106,7 @@ func (e *Engine) makeStrings(db int) {
 	if e.strings[db] == nil {
 		e.strings[db] = keyspace.NewStrings(e.hasher.Sum)
 		e.strings[db].TellTickets(e.indexOf(db).followTicket)
+		e.strings[db].TallyPinned(wasEverAssigned)
 		e.TellReclaimed(e.reclaimed)
 	}
 }

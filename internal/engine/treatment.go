@@ -22,6 +22,9 @@ const (
 	// Supposed writes get room, and are undone at the end. No sink hears of them, so a command that only reads can see what
 	// a write would make of the keys. Another undo log may be open meanwhile.
 	Supposed
+	// Vouched writes are those of a call that names an assigned caller. Its tickets and permits get the room of assigned
+	// callers, and the counters of its other callers get that of known callers. It holds for all engines of the undo log.
+	Vouched
 )
 
 // Treat runs writes under a treatment, in addition to those of any outer call. It returns false if one has found no room.
@@ -50,7 +53,8 @@ func (e *Engine) Treat(how Treatment, writes func()) (isWritten bool) {
 		writes()
 		return true
 	}
-	outer, refusals := u.treatment, u.refusals
+	outer, wasVouched, refusals := u.treatment, u.isVouched, u.refusals
+	u.isVouched = wasVouched || how&Vouched != 0
 	switch {
 	case how&Optional != 0:
 		u.treatment = Optional
@@ -58,6 +62,6 @@ func (e *Engine) Treat(how Treatment, writes func()) (isWritten bool) {
 		u.treatment = Excused
 	}
 	writes()
-	u.treatment = outer
+	u.treatment, u.isVouched = outer, wasVouched
 	return u.refusals == refusals
 }

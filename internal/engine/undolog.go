@@ -20,6 +20,7 @@ type UndoLog struct {
 	shortage  Shortage // NoShortage: the undo log is not open
 	hasFailed bool
 	treatment Treatment // of a write that lacks room: Optional, Excused or none
+	isVouched bool      // the writes are treated as Vouched
 	refusals  int       // of writes, for lack of room
 
 	addedBytes [ForBlocks]int // by the first shortage that would refuse them
@@ -89,7 +90,9 @@ func (u *UndoLog) isTooLarge() bool {
 
 // Fits reports whether End would keep the changes, and fails the undo log if not.
 func (u *UndoLog) Fits() bool {
-	u.hasFailed = u.hasFailed || u.lacksRoom(ForNewKeys, 0) || u.lacksRoom(ForKnownCallers, 0)
+	for kind := ForNewKeys; kind < ForBlocks; kind++ {
+		u.hasFailed = u.hasFailed || u.lacksRoom(kind, 0)
+	}
 	return !u.hasFailed
 }
 
@@ -149,11 +152,12 @@ func (u *UndoLog) admits(e *Engine, key *Key, next Value, use keyspace.Use) bool
 	if u.hasFailed {
 		return false
 	}
+	claim := e.claimOf(key) // first, since it would overwrite former
 	entry, former, live := e.findStored(key)
-	from, to := e.footprintOf(key, former, entry.Use()), e.footprintOf(key, next, use)
+	from, to := e.footprintOf(key, former, entry.Use(), claim), e.footprintOf(key, next, use, claim)
 	// A kept key that stays of its kind only grows or shrinks, which is a known caller's need.
 	if staysKept := from.refusedAt != NoShortage && to.refusedAt >= from.refusedAt; staysKept {
-		from, to = footprint{}, footprint{ForKnownCallers, to.bytes - from.bytes}
+		from, to = footprint{}, footprint{max(ForKnownCallers, to.refusedAt), to.bytes - from.bytes}
 	}
 	mayYetExpire := next.ExpiryMillis == NoExpiry
 	if to.bytes > 0 && !mayYetExpire && u.refuses(to.refusedAt, to.bytes-from.bytes) {

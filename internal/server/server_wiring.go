@@ -70,6 +70,7 @@ func (s *Server) governorOptions() maxmemory.Options {
 		Scripts:    s.scripts,
 
 		ClientBytes: s.clientMemory,
+		LongLimits:  func() (int, int) { return s.policies.LongLimits() },
 		IsReplica:   s.isReplica,
 		KeepsDead:   s.keepsDead,
 		Evicted:     func(spent time.Duration) { s.noteEvent(observe.EventEvictionCycle, spent) },

@@ -10,7 +10,8 @@
 // Before the governor evicts or reports a shortage, it drops the cached scripts that are spare, and packs the tables, which
 // frees the space of the keys that are gone.
 //
-// Under volatile-short, the keys that are never evicted may fill maxmemory but for two shares (shortage.go). Clients' buffers
-// do not count for that, so they cost only short keys. Under any other policy, a server is full when it exceeds maxmemory and
-// cannot evict enough. While there is a [Governor.Shortage], the server runs the calls that may need room under an undo log.
+// Under volatile-short, the keys that are never evicted may fill maxmemory but for two shares and the room that is reserved for
+// the counters of assigned callers (shortage.go). Clients' buffers do not count for that, so they cost only short keys. Under any
+// other policy, a server is full when it exceeds maxmemory and cannot evict enough. While there is a [Governor.Shortage], the
+// server runs the calls that may need room under an undo log.
 package maxmemory

@@ -26,6 +26,8 @@ type Options struct {
 	ClientBytes func() int64 // of all connections
 	IsReplica   func() bool
 	KeepsDead   func() bool // expired keys must stay for now
+	// LongLimits returns how many the policies have, and the bytes of one caller's counters of them all, without its prefix.
+	LongLimits func() (limits, bytes int)
 	// Evicted is told how long a call of MakeRoom took that has evicted keys.
 	Evicted func(spent time.Duration)
 	// Changes returns a number that grows when keys change.
@@ -50,6 +52,8 @@ type Governor struct {
 	spareBytes atomic.Int64    // of cached scripts, which give way to keys
 	exceeded   meter.Stopwatch // runs while more than maxmemory is in use
 	warmUp     warmUp
+
+	longLimits, longLimitBytes atomic.Int64 // what LongLimits said at the last WeighOthers
 
 	unweighedBytes int // that scripts may have added since the last look at the memory in use; all shards guard it
 
@@ -90,6 +94,9 @@ func (g *Governor) WeighOthers(startupBytes uint64) {
 	scripts, spare := g.Scripts.Weigh()
 	g.otherBytes.Store(int64(startupBytes) + int64(scripts) + directories)
 	g.spareBytes.Store(int64(spare))
+	limits, bytes := g.LongLimits()
+	g.longLimits.Store(int64(limits))
+	g.longLimitBytes.Store(int64(bytes))
 }
 
 // Report returns the figures of INFO that are about maxmemory.

@@ -36,7 +36,7 @@ func (g *Governor) Kept() info.Kept {
 	c := g.Config()
 	k := info.Kept{IsFull: g.shortage(c) != engine.NoShortage}
 	if KeepsLongLimits(c) {
-		k.Bytes, k.CapBytes = g.KeptBytes(), keptCap(c)
+		k.Bytes, k.CapBytes = g.KeptBytes(), g.keptCap(c)
 	}
 	if largest := g.kept.largest.Load(); largest != nil && problem.IsNearKeptCap(k.Bytes, k.CapBytes) {
 		k.Largest = *largest

@@ -30,6 +30,8 @@ type rig struct {
 	isReplica   bool
 	keepsDead   bool
 	cycles      int // of eviction
+
+	longLimits, longLimitBytes int
 }
 
 type scriptCache struct{ share, needed, spare int }
@@ -46,6 +48,7 @@ func newRig(t *testing.T, policy string, shards int) *rig {
 	r.Options = Options{
 		Config: func() *config.Config { return r.config }, Clock: unittest.Clock(), Partitions: partition.Of(r.shards), Scripts: &r.scripts,
 		ClientBytes: func() int64 { return r.clientBytes },
+		LongLimits:  func() (int, int) { return r.longLimits, r.longLimitBytes },
 		IsReplica:   func() bool { return r.isReplica },
 		KeepsDead:   func() bool { return r.keepsDead },
 		Evicted:     func(time.Duration) { r.cycles++ },

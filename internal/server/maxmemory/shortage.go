@@ -13,14 +13,29 @@ const (
 	shortShare = 32
 	// knownShare is left to what known callers add, so that a flood of new names does not stop them.
 	knownShare = 32
+	// mostHeldBackShare bounds those two and reservedBytes together. A counter that exists counts both as kept and as reserved,
+	// so without a bound, a server with 1.5 times the memory of its keys could refuse new callers.
+	mostHeldBackShare = 3
 )
 
 // KeepsLongLimits reports whether the policy evicts only short keys.
 func KeepsLongLimits(c *config.Config) bool { return c.MaxMemoryPolicy == config.VolatileShort }
 
-// keptCap returns the KeptBytes from which volatile-short refuses new long keys.
-func keptCap(c *config.Config) int64 {
-	return c.MaxMemoryBytes - c.MaxMemoryBytes/shortShare - c.MaxMemoryBytes/knownShare
+// keptCap returns the KeptBytes from which volatile-short refuses new long keys, except those of assigned callers.
+func (g *Governor) keptCap(c *config.Config) int64 {
+	most := c.MaxMemoryBytes
+	return max(most-most/shortShare-most/knownShare-g.reservedBytes(), most-most/mostHeldBackShare)
+}
+
+// reservedBytes returns what the assigned callers would take with a counter of each long limit. It does not depend on the
+// counters that they have, so a flood cannot take the room of those that expire.
+func (g *Governor) reservedBytes() (bytes int64) {
+	limits, limitBytes := g.longLimits.Load(), g.longLimitBytes.Load()
+	for _, p := range g.Partitions {
+		callers, prefixBytes := p.Figures.AssignedCallers()
+		bytes += callers*limitBytes + prefixBytes*limits
+	}
+	return bytes
 }
 
 // KeptBytes returns how much of UsedBytes belongs neither to clients, nor to spare scripts, nor to keys that the policy
@@ -46,16 +61,20 @@ func (g *Governor) shortage(c *config.Config) engine.Shortage {
 		case used > most+SlackBytes:
 			return engine.ForBlocks
 		case used > most && g.unevictableBytes(c) > most:
-			return engine.ForKnownCallers
+			return engine.ForAssignedCallers
 		}
 		return engine.NoShortage
 	}
-	switch kept := g.KeptBytes(); {
+	switch kept, keptCap := g.KeptBytes(), g.keptCap(c); {
 	case kept > most+SlackBytes:
 		return engine.ForBlocks
+	case kept >= most:
+		return engine.ForAssignedCallers
 	case kept >= most-most/shortShare:
+		return engine.ForAssignments
+	case kept >= keptCap+most/knownShare:
 		return engine.ForKnownCallers
-	case kept >= keptCap(c):
+	case kept >= keptCap:
 		return engine.ForNewKeys
 	}
 	return engine.NoShortage
@@ -66,7 +85,7 @@ func (g *Governor) shortage(c *config.Config) engine.Shortage {
 func (g *Governor) IsTight() bool { return g.isTight(g.Config()) }
 
 func (g *Governor) isTight(c *config.Config) bool {
-	if !g.lacksRoom(c, c.MaxMemoryBytes-keptCap(c)+1) {
+	if !g.lacksRoom(c, c.MaxMemoryBytes/mostHeldBackShare+1) {
 		return false // as nearly always, and after one look at the memory
 	}
 	return g.lacksRoom(c, c.MaxMemoryBytes/packAhead) || g.shortage(c) != engine.NoShortage

@@ -1,12 +1,46 @@
 package policycmd
 
 import (
+	"slices"
+
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/internal/engine"
+	"github.com/cellserver/cellserver/internal/policy"
 )
 
 // This file has what the commands do differently while memory is short. The server then runs them under an
 // engine.UndoLog, which undoes a call that needs more room than there is.
+
+// LongLimits returns how many limits of over an hour the policies have, and how many bytes one caller's counters of them all
+// take without its prefix. A limit counts once, by the plan in which it takes the most.
+func (s *Service) LongLimits() (limits, bytes int) {
+	file := s.current.Load()
+	largest := make([]int, len(file.Names))
+	for _, p := range file.Policies {
+		for _, l := range p.Lines() {
+			largest[l.Index] = max(largest[l.Index], keptBytesOf(l))
+		}
+	}
+	for _, own := range largest {
+		limits, bytes = limits+min(own, 1), bytes+own
+	}
+	return limits, bytes
+}
+
+func keptBytesOf(l *policy.Limit) int {
+	if l.Concurrent { // its key lasts only as long as a request
+		return 0
+	}
+	return engine.CounterBytes(&l.Arguments, len(l.KeySuffix))
+}
+
+// treatmentOf returns that of a call of triples, whose callers' limits are chosen.
+func treatmentOf(checks []*Check) engine.Treatment {
+	if slices.ContainsFunc(checks, func(c *Check) bool { return c.engine.Vouches(&c.key) }) {
+		return engine.Vouched
+	}
+	return 0
+}
 
 // MayNeedRoom reports whether a prepared call needs an undo log.
 func (s *Service) MayNeedRoom(c *Check) bool {

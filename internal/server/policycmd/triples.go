@@ -186,14 +186,16 @@ func (s *Service) Triples(verb Verb, call Call, out *resp.Writer) (err error) {
 	}
 	r, before := first.whole, e.ChangeCount()
 	v, err := s.open(w, r.checks)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case verb == MCheck:
-		err = s.decide(w, r.checks, &v)
-	default:
-		err = s.book(w, r, &v)
 	}
+	e.Treat(treatmentOf(r.checks), func() {
+		if verb == MCheck {
+			err = s.decide(w, r.checks, &v)
+		} else {
+			err = s.book(w, r, &v)
+		}
+	})
 	if w.counterChanges += e.ChangeCount() - before; err == nil {
 		writeReply(out, &v, r.checks)
 	}

@@ -20,6 +20,7 @@ type Shard struct {
 	sparedBytes atomic.Int64 // by those, and by keys without an expiry
 
 	openBytes, settledBytes atomic.Int64 // of tickets
+	assigned, prefixBytes   atomic.Int64 // see AssignedCallers
 	large                   atomic.Pointer[keyindex.Large]
 	census                  atomic.Pointer[eviction.Census]
 
@@ -46,6 +47,10 @@ func (s *Shard) Weigh(e *engine.Engine) {
 		s.openBytes.Store(int64(open))
 		s.settledBytes.Store(int64(settled))
 	}
+	if all := e.AssignedCallers(); int64(all.Entries) != s.assigned.Load() || int64(all.KeyBytes) != s.prefixBytes.Load() {
+		s.assigned.Store(int64(all.Entries))
+		s.prefixBytes.Store(int64(all.KeyBytes))
+	}
 	if large := e.LargeCallers(); large != s.large.Load() {
 		s.large.Store(large)
 	}
@@ -61,6 +66,11 @@ func (s *Shard) Weigh(e *engine.Engine) {
 // TicketBytes is the engine's method, without taking the lock.
 func (s *Shard) TicketBytes() (open, settled int64) {
 	return s.openBytes.Load(), s.settledBytes.Load()
+}
+
+// AssignedCallers is the engine's method, without taking the lock.
+func (s *Shard) AssignedCallers() (callers, prefixBytes int64) {
+	return s.assigned.Load(), s.prefixBytes.Load()
 }
 
 // LargeCallers is the engine's method, without taking the lock.
