@@ -211,7 +211,7 @@ groups:
             {{ $labels.instance }} refuses new keys because it is full
             {{- range printf "cellserver_memory_kept_largest_ratio{job=%q,instance=%q}" $labels.job $labels.instance | query }},
             and about {{ .Value | humanizePercentage }} of what it keeps is {{ .Labels.keys }}{{ end }}
-          why: New callers of a budget get OOM and no decision, so they have no limit, or no service. When a period ends, all its callers are new.
+          why: New callers of a budget get OOM and no decision, so they have no limit, or no service. When a period ends, that is everyone without an assignment.
           todo: Give the server more memory, or find out who makes up so many names. See docs/operate/memory.md#when-the-server-is-full
 
       - alert: CellserverConnectionsNearLimit

@@ -265,7 +265,7 @@ tests:
           - exp_labels: {job: j, instance: long, severity: critical}
             exp_annotations:
               summary: long refuses new keys because it is full, and about 62% of what it keeps is tickets
-              why: New callers of a budget get OOM and no decision, so they have no limit, or no service. When a period ends, all its callers are new.
+              why: New callers of a budget get OOM and no decision, so they have no limit, or no service. When a period ends, that is everyone without an assignment.
               todo: Give the server more memory, or find out who makes up so many names. See docs/operate/memory.md#when-the-server-is-full
 
   # What was counted before the first scrape alerts too, and shares go by calls.

@@ -40,7 +40,8 @@
 // place of Evict while TicketsGoFirst says so.
 //
 // Under KeepLongLimits, Evict spares every key but those that a limit of up to ShortLife has written (level.go). The
-// caller then bounds SparedBytes: while it has a Shortage, it runs the calls that may need room under an UndoLog.
+// caller then bounds SparedBytes: while it has a Shortage, it runs the calls that may need room under an UndoLog. The keys
+// of assigned callers are the last to be refused (assigned.go).
 //
 // # Rankings
 //

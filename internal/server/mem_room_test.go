@@ -30,13 +30,16 @@ func startForRoom(t *testing.T) (*Server, *client) {
 	return s, dial(t, s)
 }
 
-// causeShortage sets maxmemory so that the kept memory is in the middle of the range for ForNewKeys, or
-// beyond it.
+// causeShortage sets maxmemory so that the kept memory is in the middle of the range for ForNewKeys or
+// ForAssignments, or beyond it.
 func causeShortage(t *testing.T, s *Server, c *client, shortage engine.Shortage) {
 	t.Helper()
 	most := s.maxmemory.KeptBytes()
-	if shortage == engine.ForNewKeys {
+	switch shortage {
+	case engine.ForNewKeys:
 		most = most * 64 / 61
+	case engine.ForAssignments:
+		most = most * 64 / 63
 	}
 	c.expect(fmt.Sprint("CONFIG SET maxmemory ", most), "OK")
 	if got := s.maxmemory.Shortage(); got != shortage {
@@ -144,7 +147,7 @@ func TestKnownCallersAndShortLimitsAreDecidedAtTheCap(t *testing.T) {
 		CL.ACQUIRE permit 1 60000 id => [0 1 1 -1]
 		CL.ASSIGN acme EXEMPT EX 1 => OK
 		CL.UNASSIGN acme ALL => 1`)
-	causeShortage(t, s, c, engine.ForKnownCallers)
+	causeShortage(t, s, c, engine.ForAssignedCallers)
 	expectNoEffect(t, c, lines(`
 		CL.THROTTLE log LOG 100 86400 20
 		CL.RESERVE v 60000 acme tokens 50

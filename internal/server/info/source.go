@@ -68,7 +68,7 @@ type Memory struct {
 // Kept describes the memory that volatile-short never frees. Under other policies, it has only IsFull.
 type Kept struct {
 	Bytes    int64
-	CapBytes int64         // from which new keys of long limits are refused; 0: there is none
+	CapBytes int64         // from which only assigned callers get new keys of long limits; 0: there is none
 	IsFull   bool          // new keys are refused now
 	Largest  problem.Share // of the kept keys; known only near the cap
 }

@@ -13,9 +13,8 @@ const (
 	shortShare = 32
 	// knownShare is left to what known callers add, so that a flood of new names does not stop them.
 	knownShare = 32
-	// mostHeldBackShare bounds those two and reservedBytes together. A counter that exists counts both as kept and as reserved,
-	// so without a bound, a server with 1.5 times the memory of its keys could refuse new callers.
-	mostHeldBackShare = 3
+	// leastCapShare is left to all kept keys. Assigned callers whose counters needed more would fill it with their assignments.
+	leastCapShare = 2
 )
 
 // KeepsLongLimits reports whether the policy evicts only short keys.
@@ -24,18 +23,25 @@ func KeepsLongLimits(c *config.Config) bool { return c.MaxMemoryPolicy == config
 // keptCap returns the KeptBytes from which volatile-short refuses new long keys, except those of assigned callers.
 func (g *Governor) keptCap(c *config.Config) int64 {
 	most := c.MaxMemoryBytes
-	return max(most-most/shortShare-most/knownShare-g.reservedBytes(), most-most/mostHeldBackShare)
+	return max(most-most/shortShare-most/knownShare-g.reservedBytes(most), most/leastCapShare)
 }
 
 // reservedBytes returns what the assigned callers would take with a counter of each long limit. It does not depend on the
 // counters that they have, so a flood cannot take the room of those that expire.
-func (g *Governor) reservedBytes() (bytes int64) {
+//
+// So a counter that exists counts twice, and one that nobody needs counts once. To bound that loss, the room for more than one
+// counter each ends at 3/16 of maxmemory. A server with 1.5 times the memory of its keys then refuses nobody, however many
+// limits its policies have. Nor does a further limit put the cap below 3/4, up to which a server may not have warned.
+func (g *Governor) reservedBytes(maxMemory int64) (bytes int64) {
 	limits, limitBytes := g.longLimits.Load(), g.longLimitBytes.Load()
+	if limits == 0 {
+		return 0
+	}
 	for _, p := range g.Partitions {
 		callers, prefixBytes := p.Figures.AssignedCallers()
 		bytes += callers*limitBytes + prefixBytes*limits
 	}
-	return bytes
+	return max(bytes/limits, min(bytes, maxMemory/16*3))
 }
 
 // KeptBytes returns how much of UsedBytes belongs neither to clients, nor to spare scripts, nor to keys that the policy
@@ -85,7 +91,7 @@ func (g *Governor) shortage(c *config.Config) engine.Shortage {
 func (g *Governor) IsTight() bool { return g.isTight(g.Config()) }
 
 func (g *Governor) isTight(c *config.Config) bool {
-	if !g.lacksRoom(c, c.MaxMemoryBytes/mostHeldBackShare+1) {
+	if !g.lacksRoom(c, c.MaxMemoryBytes-g.keptCap(c)+1) {
 		return false // as nearly always, and after one look at the memory
 	}
 	return g.lacksRoom(c, c.MaxMemoryBytes/packAhead) || g.shortage(c) != engine.NoShortage

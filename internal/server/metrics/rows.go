@@ -191,7 +191,7 @@ var memoryMetricRows = []metricRow{
 	one(gauge, "cellserver_memory_used_bytes", "Memory in use, as maxmemory counts it.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.memory.UsedBytes) }),
 	one(gauge, "cellserver_memory_max_bytes", "The setting maxmemory, or 0 for no limit.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.config.MaxMemoryBytes) }),
 	one(gauge, "cellserver_memory_kept_bytes", "Memory that volatile-short never evicts: long limits, tickets, assignments and the server's own. 0 under other policies.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.memory.Kept.Bytes) }),
-	one(gauge, "cellserver_memory_kept_max_bytes", "The kept memory from which new keys of long limits are refused, or 0 if there is no such cap.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.memory.Kept.CapBytes) }),
+	one(gauge, "cellserver_memory_kept_max_bytes", "The kept memory from which callers without an assignment get no new keys of long limits, or 0 if there is no such cap.", func(s *scrape, _ *stats.Totals) float64 { return float64(s.memory.Kept.CapBytes) }),
 	{"cellserver_memory_kept_largest_ratio", "Estimated share of the limit or kind of key that takes most of the kept memory. Present only from 80% of the cap.", gauge, "keys", func(s *scrape, _ *stats.Totals, tell tell) {
 		if largest := s.memory.Kept.Largest; largest.Name != "" {
 			tell(float64(largest.Percent)/100, largest.Name)
