@@ -16,5 +16,6 @@ descriptors:
 
 check:
   descriptors:
-    - entries: [{key: customer, header: X-Customer}]
+    # Requests without a customer share one budget. Without the default, each address would get a monthly key.
+    - entries: [{key: customer, header: X-Customer, default: anonymous}]
       cost: response

@@ -15,5 +15,6 @@ descriptors:
 check:
   descriptors:
     # /check refuses a request once the budget is overdrawn. /charge charges the cost of each response.
-    - entries: [{key: customer, header: X-Customer}]
+    # Requests without a customer share one budget. Without the default, each address would get a monthly key.
+    - entries: [{key: customer, header: X-Customer, default: anonymous}]
       cost: response

@@ -236,9 +236,10 @@ from rest_framework import decorators, response, test
 view = decorators.api_view()(lambda request: response.Response())
 for user in None, User(pk=1), User(pk=2):
     request = lambda: test.force_authenticate(r := test.APIRequestFactory().get("/"), user) or r
-    print([view(request()).status_code for _ in range(52)].count(200))
+    replies = [view(request()) for _ in range(52)]
+    print([r.status_code for r in replies].count(200), "month" in replies[0]["RateLimit-Policy"])
 """
-    assert python(tmp_path, "-c", code).split() == ["50"] * 3
+    assert python(tmp_path, "-c", code).splitlines() == ["50 False", "50 True", "50 True"]
 
 
 @pytest.mark.parametrize("name", SCRIPTS)
