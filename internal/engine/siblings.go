@@ -41,7 +41,7 @@ func (e *Engine) hasSibling(r *Request) (has bool) {
 func (e *Engine) HasOnlySiblings(r *Request) bool { return !e.Live(r.Key) && e.hasSibling(r) }
 
 // A segment cannot split keys with one hash, so those of a stem may take only so many bytes, and each counts as
-// leastSiblingBytes or more. That is 512 keys. The server itself leaves one for each plan at most, and usually one in all.
+// leastSiblingBytes or more. That is 512 keys. The server itself leaves about one for each rule that a caller has had, and usually one in all.
 const mostSiblingBytes, leastSiblingBytes = 128 << 10, 256
 
 // boundSiblings deletes siblings of a key that is about to be stored, if a client has put too many into its table.
