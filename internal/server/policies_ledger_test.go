@@ -110,9 +110,8 @@ func (r *ledgerRun) follow(c *ledgerCustomer, isEdit bool) {
 // That command comes before anything that is to move has expired.
 func (r *ledgerRun) followLater(isEdit bool, customers ...*ledgerCustomer) {
 	for _, c := range customers {
-		ends := []time.Time{r.now.Add(time.Duration(r.random.IntN(48*3600)) * time.Second), c.end, c.waiting.end, c.topUp.end, c.bucket.fullAt,
-			r.now.Add(time.Duration(c.rate.burst) * c.rate.every)} // a debt can last longer, but is then moved as of the call
-		if len(c.parked)+len(c.uncut) > 0 {
+		ends := []time.Time{r.now.Add(time.Duration(r.random.IntN(48*3600)) * time.Second), c.end, c.waiting.end, c.topUp.end, c.bucket.fullAt}
+		if len(c.parked)+len(c.uncut) > 0 || c.bucket.used(r.now) > c.rate.burst { // an edit moves those as of the call
 			ends = append(ends, r.now.Add(time.Second))
 		}
 		r.follow(c, isEdit)

@@ -132,26 +132,37 @@ func (m *modelIdentity) call(isCharge bool, words []string, quantity, now int64)
 	return fmt.Sprintf("[%d * [%s]]", status, strings.Join(replies, " "))
 }
 
-// cutBursts leaves each bucket with at most its burst used, if that is lower than before a change of assignments.
+// cutBursts leaves each bucket with at most its burst used, if that is lower than before a change of assignments. What it had
+// before returns with a larger burst.
 func (m *modelIdentity) cutBursts(before map[string][]modelLimit, now int64) {
 	for policy, was := range before {
 		for i, l := range m.limits(policy, "", now) {
-			if l.every > 0 && was[i].every > 0 && l.count < was[i].count && m.charge(policy, l, 0, now) < 0 {
-				m.used[fmt.Sprint(policy, " ", l.name, " every ", l.every)] = now + l.count*l.every
+			if l.every == 0 || l == was[i] {
+				continue
+			}
+			key := fmt.Sprint(policy, " ", l.name, " every ", l.every)
+			uncut := func(fullAt int64) int64 { return (max(0, fullAt-now) + l.every - 1) / l.every }
+			if was[i].every > 0 && l.count < was[i].count && uncut(m.used[key]) > l.count {
+				m.used["uncut "+key], m.used[key] = max(m.used["uncut "+key], now+uncut(m.used[key])*l.every), 0
+			}
+			tokens := uncut(m.used["uncut "+key])
+			if m.used[key] = max(m.used[key], now+min(tokens, l.count)*l.every); tokens <= l.count {
+				delete(m.used, "uncut "+key)
 			}
 		}
 	}
 }
 
 // hasLostBurst forgets the temporary assignments that have ended, and reports whether such an end has lowered a burst below
-// what was used.
+// what was used, or has changed one that was cut.
 func (m *modelIdentity) hasLostBurst(now int64) (lost bool) {
 	for _, a := range m.temporary {
 		for _, policy := range []string{"api", "login"} {
 			was := m.limits(policy, "", a.end-1)
 			for i, l := range m.limits(policy, "", a.end) {
 				hasLowered := a.end <= now && l.every > 0 && l.count < was[i].count
-				lost = lost || hasLowered && m.used[fmt.Sprint(policy, " ", l.name, " every ", l.every)] > a.end+l.count*l.every
+				key := fmt.Sprint(policy, " ", l.name, " every ", l.every)
+				lost = lost || hasLowered && m.used[key] > a.end+l.count*l.every || a.end <= now && m.used["uncut "+key] > a.end
 			}
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/cellserver/cellserver/internal/engine"
 	"github.com/cellserver/cellserver/internal/policy"
 	"github.com/cellserver/cellserver/internal/rule/calendar"
+	"github.com/cellserver/cellserver/internal/rule/limitstate"
 )
 
 // This file finds the counters whose usage a limit takes over. Each rule has a key of its own, and the engine finds those of the
@@ -82,7 +83,9 @@ func (m *mover) read(c *change, key []byte) (s source, ok bool) {
 			return s, false
 		}
 	case c.from == nil && m.IsFormer(c.to, c.terms, suffix):
-		at = min(at, c.to.Edit.At)
+		if edit := c.to.Edit; edit.At < at && m.mayDateFrom(edit, &s.key, limit) {
+			at = edit.At
+		}
 	case m.MayBeNamed(c.policy, c.to, c.terms, suffix, limit):
 		return s, false
 	}
@@ -100,4 +103,15 @@ func (m *mover) read(c *change, key []byte) (s source, ok bool) {
 	}
 	s.count.Used = usedOf(standing)
 	return s, err == nil
+}
+
+// mayDateFrom reports whether a counter can have gone unwritten since an edit. A former master that got the edit later may
+// have written it since.
+func (m *mover) mayDateFrom(edit policy.Edit, key *engine.Key, limit *gcra.Limit) bool {
+	if limit.Window {
+		return limit.Kind != gcra.Fixed || limitstate.InOneWindow(limit, edit.At, m.Now)
+	}
+	_, tatNanos, _ := m.engine.Standing(key, limit) // read meets any error again
+	then, _ := edit.Former.Arguments.Standing(tatNanos, edit.At)
+	return then.Owed == 0
 }

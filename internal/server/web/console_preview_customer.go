@@ -197,9 +197,12 @@ func (c customer) changeTo(assignments policy.Assignments) customer {
 			}
 			count := policy.Count{Calendar: from.Rule.Calendar, Allowance: from.Rule.Count, Used: c.used(from), At: c.Now}
 			moved := c.moved[from.KeySuffix]
-			if count.Used > 0 {
+			if after.assignments, to = c.KeepMonth(after.assignments, count.Calendar, c.Now, to); count.Used > 0 {
 				after.assignments, moved.used = c.Carry(after.assignments, count, to)
 				moved.isFresh = moved.used == 0 && policy.StartsFreshMonth(count.Calendar, to.Rule.Calendar, c.Now)
+			}
+			if own := c.used(to); own > moved.used && policy.Outlasts(&to.Arguments, own, from) { // it has waited for its rule
+				moved = movedCount{used: own}
 			}
 			after.moved[to.KeySuffix] = moved
 		}

@@ -8,6 +8,23 @@ import (
 	"github.com/cellserver/cellserver/internal/policy"
 )
 
+func TestPreviewShowsTheCountThatReturns(t *testing.T) {
+	set, err := policy.Parse("test", "api quota 500/day\napi:pro quota 10000/month\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, row := range []struct{ day, month, want int64 }{{5, 9000, 9000}, {400, 30, 400}, {0, 30, 30}} {
+		before := readCustomer(set, object{}, time.Unix(2, 0), func(l *policy.Limit) int64 {
+			return map[string]int64{"": row.day, "pro": row.month}[l.Plan]
+		})
+		upgrade := []string{"CL.ASSIGN", "PLAN", "pro"}
+		answer, err := previewChange(before, previewRequest{Commands: [][]string{upgrade}})
+		if err != nil || answer.Usage[0].Used != row.want {
+			t.Errorf("%+v: %+v, %v", row, answer.Usage, err)
+		}
+	}
+}
+
 func TestPreviewNamesTheLimitsThatChange(t *testing.T) {
 	set, err := policy.Parse("test", `api minute 100/1m
 api month 10000/month
