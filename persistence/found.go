@@ -25,6 +25,7 @@ type Found struct {
 	Revision revision.Revision // of the keys, if a node of a cluster wrote them
 	Origin   Origin            // of the keys, if a server outside a cluster wrote them
 	Scripts  *scriptlog.Set    // nil: the writer stored none, as Redis 7 does
+	Policies string            // see RDBHeader; only the copy of a full resync has them
 
 	keys    examples // of what was left out
 	created int64    // when an RDB file was written, by its own account, Unix ns; 0: unknown
@@ -68,6 +69,7 @@ func (f *Found) add(other *Found) {
 	f.Revision = f.Revision.Then(other.Revision)
 	f.Origin = cmp.Or(other.Origin, f.Origin)
 	f.Scripts = cmp.Or(other.Scripts, f.Scripts)
+	f.Policies = cmp.Or(other.Policies, f.Policies)
 	f.created, f.keptPlain, f.ours = other.created, other.keptPlain, other.ours
 	if other.Stream.ID != "" {
 		f.Stream = other.Stream

@@ -251,6 +251,8 @@ func (r *rdbReader) aux() error {
 		value, _, err := r.in.string(originBytes)
 		r.found.Origin = ParseOrigin(string(value))
 		return err
+	case auxPolicies:
+		return r.auxPolicies()
 	case auxScripts:
 		r.found.Scripts = &scriptlog.Set{}
 		return r.in.skipStrings(1)

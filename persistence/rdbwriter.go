@@ -42,6 +42,7 @@ type RDBHeader struct {
 	AOF        AOFMark
 	Revision   revision.Revision // the keys may include later changes too
 	Origin     Origin
+	Policies   string // under which the keys were counted, in their stored form
 }
 
 // A StreamPlace says up to where the keys in a file include the changes of a stream between a master and its replicas. Later
@@ -100,6 +101,9 @@ func NewRDBWriter(out io.Writer, header RDBHeader) *RDBWriter {
 		w.aux(auxRevision, header.Revision.String())
 	}
 	w.origin(header.Origin)
+	if header.Policies != "" {
+		w.aux(auxPolicies, header.Policies)
+	}
 	w.aux("aof-base", strconv.FormatInt(aofBase, 10))
 	w.aux(auxClock, strconv.FormatInt(header.ClockNanos, 10))
 	return w

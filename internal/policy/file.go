@@ -28,6 +28,10 @@ func Parse(name, content string) (*Set, error) {
 	if len(content) > MaxFileBytes {
 		return nil, fmt.Errorf("%s: the file is larger than 4 MiB", name)
 	}
+	return parse(name, content)
+}
+
+func parse(name, content string) (*Set, error) {
 	content, err := textfile.Decode(content)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)

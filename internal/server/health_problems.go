@@ -57,6 +57,10 @@ func (s *Server) healthState() health.State {
 	}
 	state.Problems = append(state.Problems, s.holdoutProblems()...)
 	state.Problems = append(state.Problems, s.policies.Problems()...)
+	// If the data cannot be written either, that is the problem to tell.
+	if err := s.store.PoliciesError(); err != nil && state.Facts.Disk.FailingFile() == "" {
+		state.Problems = append(state.Problems, problem.UnsavedPolicies(err))
+	}
 	return state
 }
 
@@ -84,8 +88,9 @@ func (s *Server) problemFacts(t *stats.Totals) problem.Facts {
 		},
 		IsLoading: files.Loading.Active, NotReady: s.obstacles(), Memory: s.memoryFacts(t),
 		Clients: int64(s.clients() - replicas), MaxClients: int64(s.config().MaxClients),
-		PolicyFileFails: s.policies.Status().LoadFailed, ClockOffsetMillis: s.clock.Offset().Milliseconds(),
-		Now: problem.Counts{OOMCalls: int64(t.OutOfMemoryReplies), EvictedKeys: int64(t.Engine.Evicted), EvictedClients: int64(t.EvictedClients)},
+		PolicyFileFails: s.policies.Status().LoadFailed, HasKeptPolicies: s.policies.IsKept(),
+		ClockOffsetMillis: s.clock.Offset().Milliseconds(),
+		Now:               problem.Counts{OOMCalls: int64(t.OutOfMemoryReplies), EvictedKeys: int64(t.Engine.Evicted), EvictedClients: int64(t.EvictedClients)},
 	}
 	if files.AOF.Err != nil {
 		f.Disk.AOFError = files.AOF.Err.Error()

@@ -200,8 +200,8 @@ func TestPolicyFileReloads(t *testing.T) {
 		`decisions_total{limit="tries",policy="login",result="refused"} 1`, `decisions_total{limit="tries",policy="login",result="banned"} 1`)
 
 	replaceFile(t, path, "api hour 8/1h window\napi:team hour 99/1h window")
-	s.Reload()
 	expectReplies(t, c, `
+		CL.POLICY LOAD => OK
 		CL.CHECK a api:team 1 => [0 0 -1 [["api" "hour" "8/1h window" "local" 0 0 8 0 *]]]
 		CL.USAGE a => *"value" "pro" * "state" "unknown"*
 		CL.CHECK c api:gold 1 => [0 0 -1 [["api" "hour" "8/1h window" *]]]`)

@@ -173,6 +173,7 @@ func (t *transfer) encode(out io.Writer, use storage.UsePiece) error {
 		Stream:     t.place,
 		Revision:   t.server.stream.Revision(),
 		Origin:     t.server.stream.Origin(),
+		Policies:   t.server.policies.Stored(),
 	})
 	if !t.replica.wantsNoKeys {
 		w.WriteScripts(t.server.store.Scripts.Texts())

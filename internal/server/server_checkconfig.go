@@ -29,9 +29,10 @@ func CheckConfig(config Config) error {
 }
 
 // CheckConfigFiles reads the users, passwords, policies and certificates that a valid configuration
-// names, and returns the faults that would stop a start. A file that is missing or closed to this user
+// names, and returns the faults that would stop a start or keep it from applying the policy file.
+// A file that is missing or closed to this user
 // is no fault, since the configuration may be for another machine: unread says which those are. It
-// writes nothing, and reads no data file. It may add to the configuration's Warnings.
+// writes nothing, and loads no keys. It may add to the configuration's Warnings.
 func CheckConfigFiles(config *Config) (unread []error, err error) {
 	users := newACL(newOperations(config))
 	unread, err = preflight.CheckFiles(config, users)

@@ -25,6 +25,7 @@ import (
 	"github.com/cellserver/cellserver/internal/server/refusallog"
 	"github.com/cellserver/cellserver/internal/server/serverid"
 	"github.com/cellserver/cellserver/internal/server/stats"
+	"github.com/cellserver/cellserver/internal/server/storage"
 )
 
 // New opens the listeners and makes the loops. The configuration must be valid.
@@ -89,7 +90,11 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 		return nil, err
 	}
 	s.passwords = passwordDir
-	policies, err := policycmd.New(config.Path(config.PolicyFile), s.shards, log, s.timeOfLimits)
+	kept, err := storage.ReadKeptPolicies(m.disk, &config)
+	if err != nil {
+		log.Warning("This start goes by the policy file alone, without the kept policies: %v", err)
+	}
+	policies, err := policycmd.Resume(kept, config.Path(config.PolicyFile), s.shards, log, s.timeOfLimits)
 	if err != nil {
 		return nil, err
 	}
@@ -123,6 +128,7 @@ func newWithLog(m machine, config Config, log *logging.Logger) (*Server, error) 
 		s.listeners.CloseAll()
 		return nil, err
 	}
+	policies.KeepWith(s.store.KeepPolicies)
 	s.memory.NoteStartup(m.startupBytes())
 	process.WritePIDFile(&config, log)
 	s.tellInitialized()

@@ -47,9 +47,7 @@ func (s *Server) watchPasswords() {
 
 func (s *Server) reloadFiles() {
 	s.reloadCertificates()
-	if s.policies.HasFile() {
-		_ = s.policies.Reload() // it logs a fault
-	}
+	s.policies.Refresh()
 }
 
 // reloadCertificates reads the files of the tls- directives again, for new connections. If that fails, it logs a warning and

@@ -68,6 +68,7 @@ func (s *Server) Serve() error {
 			s.saveSeal()
 		}
 	}
+	s.store.ClosePolicies()
 	s.refusalLog.Close() // after the keys are saved, which a slow log must not delay
 	if err != nil {
 		fatal(s.log, err)

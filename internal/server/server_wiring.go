@@ -55,6 +55,7 @@ func (s *Server) makeStore() *storage.Store {
 		SnapshotPlace:      s.snapshotPlace,
 		RecordsOffset:      s.recordsOffset,
 		WatchRollback:      s.replicas.guard.watch,
+		FilesLoaded:        func(policies string) { s.policies.Begin(policies) },
 		RevisionOfFiles: func(loaded revision.Revision, hasKeys bool) revision.Revision {
 			return s.member.RevisionOfFiles(loaded, hasKeys)
 		},
@@ -115,9 +116,10 @@ func (s *Server) makeFollower() *masterlink.Follower {
 		AOF:      s.store.AOF,
 		WriteAOF: s.writeReplicatedAOF,
 
-		BeforeResync: s.beforeResync,
-		KeysReplaced: s.store.KeysReplaced,
-		SetClockBack: s.setClockBack,
+		BeforeResync:  s.beforeResync,
+		AdoptPolicies: s.policies.Adopt,
+		KeysReplaced:  s.store.KeysReplaced,
+		SetClockBack:  s.setClockBack,
 	})
 }
 

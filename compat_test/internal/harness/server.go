@@ -121,10 +121,13 @@ func (p *Process) Logs(text string) {
 }
 
 // HasLogged reports whether the server has logged a text so far.
-func (p *Process) HasLogged(text string) bool {
+func (p *Process) HasLogged(text string) bool { return p.CountLogged(text) > 0 }
+
+// CountLogged returns how often the server has logged a text so far.
+func (p *Process) CountLogged(text string) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return strings.Contains(p.Stdout, text)
+	return strings.Count(p.Stdout, text)
 }
 
 // Kill ends the process without warning, as a crash would.

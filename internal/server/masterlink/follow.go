@@ -305,6 +305,9 @@ func (f *Follower) copyKeys(k *Link, link *replication.Link, answer replication.
 	}
 	f.Clock.HearMaster(max(found.ClockNanos-data.PutBackNanos, heard.nanos+int64(f.Clock.Uptime()-heard.at)))
 	warning := (&persistence.Loaded{Found: found}).Warning()
+	if f.AdoptPolicies != nil {
+		f.AdoptPolicies(found.Policies)
+	}
 	replaceScripts := f.Scripts.Prepare(found.Scripts, found.ByCellserver())
 	if !f.inStepAt(k, heard, func(int64) {
 		replaceScripts()

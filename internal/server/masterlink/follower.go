@@ -51,6 +51,8 @@ type Options struct {
 	Publish func(channel, payload []byte, sharded bool)
 	// BeforeResync, if set, is called when the master has agreed to a resync. An error ends the attempt.
 	BeforeResync func(ctx context.Context, isFull bool) error
+	// AdoptPolicies, if set, gets the master's policies in their stored form, or "", before the keys of a full resync are used.
+	AdoptPolicies func(stored string)
 	// KeysReplaced, if set, is called in the step that replaces or drops all keys.
 	KeysReplaced func()
 	// MakeRoom is called whenever another piece of a full resync has been loaded. It may call DropKeys.

@@ -65,9 +65,15 @@ func (f *loaded) sums(index int) (sums [results]uint64) {
 	return sums
 }
 
-// replace puts a new file in use. A limit that stays keeps its counts, less the calls that are under way.
+// replace puts a new file in use.
 func (s *Service) replace(set *policy.Set) {
-	next := &loaded{set, make([][]counters, len(s.workers))}
+	set.Succeed(s.current.Load().Set, s.Now())
+	s.use(set)
+}
+
+// use puts policies in force with the edits that they have. A limit that stays keeps its counts, less the calls that are under way.
+func (s *Service) use(set *policy.Set) {
+	next := &loaded{Set: set, counters: make([][]counters, len(s.workers)), stored: set.Stored()}
 	for shard := range next.counters {
 		next.counters[shard] = make([]counters, len(set.Names))
 	}
@@ -78,7 +84,6 @@ func (s *Service) replace(set *policy.Set) {
 	s.counting.Lock() // so that no reader sees a count fall
 	defer s.counting.Unlock()
 	old := s.current.Load()
-	set.Succeed(old.Set, s.Now())
 	for i, name := range old.Names {
 		if index, stays := indexes[name]; stays {
 			for r, sum := range old.sums(i) {
@@ -101,7 +106,7 @@ type Status struct {
 // Status returns the present figures.
 func (s *Service) Status() Status {
 	set := s.current.Load()
-	status := Status{Digest: set.Digest, Policies: len(set.Policies), LoadFailed: s.lastLoadError() != nil}
+	status := Status{Digest: set.Digest, Policies: len(set.Policies), LoadFailed: s.LoadError() != nil}
 	for i := range s.workers {
 		status.Blocked += s.workers[i].blocked.Load()
 		status.Unknown += s.workers[i].unknown.Load()

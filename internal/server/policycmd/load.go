@@ -18,6 +18,7 @@ const errNoFile = argv.ReplyError("ERR the server has no policy-file")
 type loaded struct {
 	*policy.Set
 	counters [][]counters // by shard and policy.Limit.Index
+	stored   string       // of the Set
 }
 
 // A fileState tells a changed file without reading it. info is nil for a file that is not there.
@@ -39,8 +40,8 @@ func (a fileState) equals(b fileState) bool {
 type trigger int
 
 const (
-	onRequest trigger = iota // a start, CL.POLICY LOAD or SIGHUP
-	onChange                 // nobody has asked, so the load may remove nothing
+	onRequest trigger = iota // CL.POLICY LOAD
+	onChange                 // a change of the file, a start or SIGHUP, none of which may remove anything
 )
 
 func (s *Service) load(cause trigger) error {
@@ -58,14 +59,15 @@ func (s *Service) load(cause trigger) error {
 		return err
 	}
 	s.replace(set)
+	s.keep()
 	s.warn("", set.Warnings)
 	s.warn(s.path+": ", policy.Costs(old, set))
 	s.log.Notice("Loaded %d policies from %s, digest %s", len(set.Policies), s.path, set.Digest)
 	return nil
 }
 
-// lastLoadError returns nil if the policies in use are those that the file had when it was last read.
-func (s *Service) lastLoadError() error {
+// LoadError returns nil if the policies in use are those that the file had when it was last read.
+func (s *Service) LoadError() error {
 	if err := s.loadError.Load(); err != nil {
 		return *err
 	}
@@ -114,6 +116,10 @@ func (s *Service) Warnings() []string { return s.current.Load().Warnings }
 // error is logged and returned as a reply.
 func (s *Service) Reload() error { return s.reload(onRequest) }
 
+// Refresh applies the policy file, if there is one, unless it is faulty or would remove a policy, a plan or a limit.
+// Then the old policies stay, and the log and Problems say why.
+func (s *Service) Refresh() { _ = s.reload(onChange) }
+
 func (s *Service) reload(cause trigger) error {
 	if !s.HasFile() {
 		return errNoFile
@@ -125,9 +131,8 @@ func (s *Service) reload(cause trigger) error {
 	return nil
 }
 
-// Watch reloads the policy file when it has changed, until stop is closed. It looks at every tick,
+// Watch calls Refresh when the policy file has changed, until stop is closed. It looks at every tick,
 // and waits until the file is the same at two in a row, so as not to read half of a write.
-// It does not apply a file that would remove a policy, a plan or a limit: see Problems.
 func (s *Service) Watch(ticks <-chan time.Time, stop <-chan struct{}) {
 	var previous fileState
 	for {
@@ -137,11 +142,12 @@ func (s *Service) Watch(ticks <-chan time.Time, stop <-chan struct{}) {
 		case <-ticks:
 		}
 		s.loading.Lock()
+		s.keep() // a write may have failed, or CONFIG SET may have changed where the server saves
 		state := stateOf(s.path)
 		changed := !state.equals(s.seen)
 		s.loading.Unlock()
 		if changed && state.equals(previous) {
-			_ = s.reload(onChange) // it logs a fault
+			s.Refresh()
 		}
 		previous = state
 	}

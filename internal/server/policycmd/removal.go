@@ -7,14 +7,13 @@ import (
 	"github.com/cellserver/cellserver/internal/server/problem"
 )
 
-// A removalError is why an automatic reload has not applied a valid file. It has the result of policy.Removals.
+// A removalError is why a reload has not applied a valid file. It has the result of policy.Removals.
 // A typo or a file that is cut off would otherwise hit every caller at once.
 type removalError []string
 
 const maxNamedRemovals = 10
 
-const removalRemedy = "If that is a mistake, fix the file before the next restart, which would apply it. " +
-	"To apply it now, send CL.POLICY LOAD or SIGHUP to each node."
+const removalRemedy = "If that is a mistake, fix the file. If you mean it, send CL.POLICY LOAD to each node."
 
 func (e removalError) Error() string {
 	return "the file would remove " + e.names() + ". " + removalRemedy
@@ -27,15 +26,20 @@ func (e removalError) names() string {
 	return strings.Join(e, ", ")
 }
 
-// Problems returns one if the server keeps its old policies because the file would remove some. Its kind is
-// that of an invalid file, so the same alert fires, and a rolling restart waits.
+// Problems returns one if the server keeps its old policies because the file would remove some. Its kind is that of an
+// invalid file, so the same alert fires. A rolling restart waits only if it would lose the policies in force.
 func (s *Service) Problems() []problem.Problem {
-	removals, isRemoval := s.lastLoadError().(removalError)
+	removals, isRemoval := s.LoadError().(removalError)
 	if !isRemoval {
 		return nil
 	}
+	isKept := s.IsKept()
+	text := "keeps its old policies, because the policy file would remove " + removals.names() + "."
+	if !isKept {
+		text += " It has not saved them, so a restart may apply the file."
+	}
 	return []problem.Problem{{
-		Kind: "policy_file", Text: "keeps its old policies, because the policy file would remove " + removals.names() + ".",
+		Kind: "policy_file", Text: text, AllowsRestart: isKept,
 		Remedy: removalRemedy, Page: "docs/reference/policies.md#removing-a-policy-a-plan-or-a-limit",
 	}}
 }

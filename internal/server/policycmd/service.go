@@ -35,7 +35,10 @@ type Service struct {
 
 	loading   sync.Mutex
 	seen      fileState             // of the last load; guarded by loading
-	loadError atomic.Pointer[error] // see lastLoadError
+	keeper    Keeper                // nil before KeepWith; guarded by loading
+	resumed   *policy.Set           // what was in force before the start, until Begin; nil: unknown
+	isKept    atomic.Bool           // what the keeper has last reported
+	loadError atomic.Pointer[error] // see LoadError
 	counting  sync.Mutex            // held to read the counters, and to carry them over to a new file
 
 	closing     sync.Mutex
@@ -72,7 +75,13 @@ const cacheLineBytes = 64
 
 // New reads the policy file, unless path is empty. With a file, the shards must be ForPolicies.
 func New(path string, shards *shard.Set, log *logging.Logger, now func() int64) (*Service, error) {
-	s := &Service{shards: shards, log: log, Now: now, path: path, workers: make([]worker, shards.Count())}
+	return Resume(nil, path, shards, log, now)
+}
+
+// Resume is New for a server that has kept its policies, unless they are nil. They are in force until the file replaces
+// them, as if it had just changed. So a fault of the file is no error, but a LoadError.
+func Resume(kept *policy.Set, path string, shards *shard.Set, log *logging.Logger, now func() int64) (*Service, error) {
+	s := &Service{shards: shards, log: log, Now: now, path: path, resumed: kept, workers: make([]worker, shards.Count())}
 	for i := range s.workers {
 		s.workers[i].shard = shards.At(i)
 		s.workers[i].resolver.UsedCalendar = &s.CalendarInCall
@@ -84,7 +93,12 @@ func New(path string, shards *shard.Set, log *logging.Logger, now func() int64) 
 	if !shards.IsForPolicies() {
 		panic("policycmd: the shards would not find the counters")
 	}
-	return s, s.load(onRequest)
+	if kept == nil {
+		return s, s.load(onChange)
+	}
+	s.use(kept)
+	s.Refresh()
+	return s, nil
 }
 
 // on returns the engine and the worker of a key's shard.

@@ -13,7 +13,9 @@ import (
 	"github.com/cellserver/cellserver/internal/server/passwords"
 	"github.com/cellserver/cellserver/internal/server/peer"
 	"github.com/cellserver/cellserver/internal/server/policycmd"
+	"github.com/cellserver/cellserver/internal/server/storage"
 	"github.com/cellserver/cellserver/internal/shard"
+	"github.com/cellserver/cellserver/internal/sys/vfs"
 )
 
 // CheckFiles returns the errors of files that are out of reach here, and the faults of the others. It
@@ -24,9 +26,7 @@ func CheckFiles(c *config.Config, users *acl.Store) (unread []error, faults erro
 		return nil, err
 	}
 	silent.SetLevel("nothing")
-	policies, ofPolicies := policycmd.New(c.Path(c.PolicyFile), shard.New(1).ForPolicies(), silent, func() int64 { return 0 })
-	c.Warnings = append(c.Warnings, policies.Warnings()...)
-	for _, err := range []error{loadUsers(c, users, silent), ofPolicies, loadTLS(c), peer.CheckClientCertificate(c, silent)} {
+	for _, err := range []error{loadUsers(c, users, silent), loadPolicies(c, silent), loadTLS(c), peer.CheckClientCertificate(c, silent)} {
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 			unread = append(unread, err)
 		} else {
@@ -34,6 +34,25 @@ func CheckFiles(c *config.Config, users *acl.Store) (unread []error, faults erro
 		}
 	}
 	return unread, faults
+}
+
+// loadPolicies returns an error unless a start would apply the policy file.
+func loadPolicies(c *config.Config, log *logging.Logger) error {
+	kept, _ := storage.ReadKeptPolicies(vfs.OS{}, c) // a start goes on without them too
+	policies, err := policycmd.Resume(kept, c.Path(c.PolicyFile), shard.New(1).ForPolicies(), log, func() int64 { return 0 })
+	if err != nil {
+		return err
+	}
+	err = policies.LoadError()
+	switch {
+	case err == nil:
+		c.Warnings = append(c.Warnings, policies.Warnings()...)
+		return nil
+	case errors.Is(err, fs.ErrPermission): // the server may run as another user
+		return err
+	}
+	// The kept policies show that this is the server's machine, so even a missing file is a fault.
+	return fmt.Errorf("the server keeps its old policies, also after a restart: %s", err.Error())
 }
 
 func loadUsers(c *config.Config, store *acl.Store, log *logging.Logger) error {

@@ -21,6 +21,7 @@ type Facts struct {
 
 	Clients, MaxClients int64 // the first leaves out replicas
 	PolicyFileFails     bool
+	HasKeptPolicies     bool // a restart would find the policies in force; INFO shows it only in the problem
 	ClockOffsetMillis   int64
 
 	Now, Before Counts // Before is a second or two old
@@ -193,8 +194,19 @@ func (f *Facts) checkPolicyFile() *Problem {
 	if !f.PolicyFileFails {
 		return nil
 	}
-	return &Problem{Kind: "policy_file", Text: "cannot load its policy file. It keeps the old policies, but a restart would fail.",
+	text := "cannot load its policy file. It keeps the old policies, but a restart would fail."
+	if f.HasKeptPolicies {
+		text = "cannot load its policy file, and keeps the old policies."
+	}
+	return &Problem{Kind: "policy_file", Text: text, AllowsRestart: f.HasKeptPolicies,
 		Remedy: "Find the faulty line with: cellserver check FILE", Page: policyFilePage}
+}
+
+// UnsavedPolicies is the problem of a server that cannot write its copy of the policies in force.
+func UnsavedPolicies(cause error) Problem {
+	return Problem{Kind: "disk", Text: WithCause("cannot save its policies in force", Quotable(cause.Error())),
+		Remedy: "Make room on its disk, or let it write to its dir. Until then, a restart may not have these policies.",
+		Page:   "docs/reference/policies.md#restarts"}
 }
 
 func (f *Facts) checkClock() *Problem {

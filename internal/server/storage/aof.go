@@ -24,8 +24,10 @@ const everyTick = 100 * time.Millisecond
 // everyLook is how often it does so while all loops rest. There is nothing to write then, but the files may disappear.
 const everyLook = 5 * time.Second
 
-func logPlace(c *config.Config, s *Store) persistence.Place {
-	return persistence.Place{FS: s.Disk, Dir: c.Dir, DirName: c.AppendDirname, FileName: c.AppendFilename}
+func logPlace(c *config.Config, s *Store) persistence.Place { return placeOn(s.Disk, c) }
+
+func placeOn(disk vfs.FS, c *config.Config) persistence.Place {
+	return persistence.Place{FS: disk, Dir: c.Dir, DirName: c.AppendDirname, FileName: c.AppendFilename}
 }
 
 // LogSettings returns the directives that an open AOF goes by.

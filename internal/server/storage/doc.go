@@ -11,6 +11,8 @@
 // A server that saves has its directory locked (lock.go). If it cannot open the default AOF, it goes on
 // with one that is failing, and that tries again as after any other fault of the disk.
 //
+// Such a server also keeps a copy of its policies in force there (policies.go).
+//
 // The shards append to the AOF themselves, and package server holds replies back until it is safe.
 //
 // # Choosing a file

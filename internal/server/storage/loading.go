@@ -101,6 +101,9 @@ func (l *load) run() (*persistence.Log, error) {
 	l.warnOfOtherDatabases()
 	l.store.Scripts.Prepare(found.Scripts, found.ByCellserver())()
 	l.finish(found)
+	if l.store.FilesLoaded != nil {
+		l.store.FilesLoaded(found.Policies)
+	}
 	if l.config.ClusterEnabled {
 		l.store.Stream.SetRevision(l.store.RevisionOfFiles(found.Revision, l.keys() > 0))
 	} else if !found.Revision.IsZero() {

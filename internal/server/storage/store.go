@@ -57,6 +57,8 @@ type Options struct {
 	RecordsOffset func() bool
 	// WatchRollback gets the replication offset in the files that a master has loaded.
 	WatchRollback func(offset int64)
+	// FilesLoaded, if set, is called when the files have set the clock. It gets the policies that came with a backup, or "".
+	FilesLoaded func(policies string)
 }
 
 // A Store keeps the keyspace on disk, and loads it after a start.
@@ -80,6 +82,7 @@ type Store struct {
 	alone    atomic.Pointer[aloneRun] // nil in a cluster, and if the keys are from none
 	diverged divergedFile
 	followed followedFile
+	policies policyCopy
 
 	includedAOF atomic.Value // a folder, since CONFIG SET can change dir: see includesAOF
 }

@@ -284,7 +284,7 @@ func TestConsoleSetups(t *testing.T) {
 
 	_, digest, _ := strings.Cut(c.run("CL.POLICY LIST"), `"digest" "`)
 	write("shop minute 1/1m\n")
-	p.shows("reload", "would remove the policy p0, ", "send CL.POLICY LOAD or SIGHUP")
+	p.shows("reload", "would remove the policy p0, ", "send CL.POLICY LOAD to each node")
 	write("api minute many")
 	c.run("CL.POLICY LOAD")
 	p.shows("reload", "The policy file has not been applied", "The server's log says why")
