@@ -94,7 +94,7 @@ func TestRecipesKeepBudgets(t *testing.T) {
 			folder := archiveFolder(t)
 			wantBudgetsKept(t, folder, arguments)
 			for _, ignored := range []string{"../../.gitignore", "../../.dockerignore"} {
-				for _, written := range []string{"dump.rdb", "appendonlydir"} {
+				for _, written := range []string{"dump.rdb", "appendonlydir", "kept-policies.conf"} {
 					if _, err := os.Stat(filepath.Join(folder, written)); err != nil || !strings.Contains(harness.ReadText(t, ignored), written) {
 						t.Errorf("%s is not written, or not in %s: %v", written, ignored, err)
 					}

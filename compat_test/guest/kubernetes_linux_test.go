@@ -215,6 +215,13 @@ func (r *release) changePoliciesAndPassword(s harness.Shell) {
 	r.app = "NEW"
 	r.restartApplication()
 	s.Run(inManual(s.T, kubernetesPage, "Changing a password", 1))
+
+	harness.WriteText(s.T, "../../policies.conf", podPolicies)
+	s.Run(inManual(s.T, kubernetesPage, "Changing a release", 0))
+	const askEachPod = "for n in 0 1 2; do kubectl exec cellserver-$n -- redis-cli INFO policies; done"
+	await(s, askEachPod+" | grep -c last_load_status:err | grep 3")
+	s.Run(inManual(s.T, kubernetesPage, "Changing a release", 1))
+	s.Want(askEachPod+" | grep -c last_load_status:ok", "3")
 	s.Want(pods, before)
 }
 

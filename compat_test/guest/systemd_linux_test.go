@@ -34,8 +34,9 @@ func testSystemd(s harness.Shell) {
 		await(s, hasMaxmemory("redis-cli", 176))
 	})
 	step(s, "reload", journal, func(s harness.Shell) {
-		// Without the signal, the server would hold this removal back.
-		s.Run("sed -i /^search/d " + policies + "; systemctl reload cellserver")
+		s.Run("sed -i /^search/d " + policies)
+		s.WantRefused("systemctl reload cellserver", "failed")
+		s.Run("redis-cli -e CL.CHECK acme search 1; redis-cli -e CL.POLICY LOAD; systemctl reload cellserver")
 		await(s, "redis-cli CL.CHECK acme search 1 | grep -i 'unknown policy'")
 	})
 	step(s, "kill", journal, func(s harness.Shell) {
@@ -47,11 +48,14 @@ func testSystemd(s harness.Shell) {
 		s.Run("echo 'api day 5/fortnight' >>" + policies)
 		s.WantRefused("systemctl reload cellserver", "failed")
 		await(s, "journalctl -u cellserver | grep fortnight")
-		s.Run("redis-cli -e CL.CHECK acme api 1")
+		s.Run("redis-cli -e CL.CHECK acme api 1; " + kill)
+		await(s, "[ "+restarts+" = 2 ] && redis-cli -e CL.CHECK acme api 1")
 
+		// Without its kept policies, the server cannot start.
+		s.Run("rm /var/lib/cellserver/kept-policies.conf")
 		// By default, systemd gives up after 5 starts in 10 s. Emulated starts are too slow for that, so they get more time.
 		s.Run("echo DefaultStartLimitIntervalSec=1h >>/etc/systemd/system.conf; systemctl daemon-reload; " + kill)
-		await(s, "[ "+restarts+" -gt 7 ] || systemctl is-failed cellserver")
+		await(s, "[ "+restarts+" -gt 8 ] || systemctl is-failed cellserver")
 		s.Run("sed -i s/fortnight/day/ " + policies)
 		s.Run("! systemctl is-failed cellserver")
 		ledger.awaitAnswers(s.T)

@@ -330,8 +330,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has not applied its policy file"
-          why: The file is invalid, so a restart would fail. Or it removes a policy, a plan or a limit, which a restart would apply.
-          todo: The log says which. Fix the file, or apply a removal that you mean with CL.POLICY LOAD or SIGHUP.
+          why: The file is invalid, or it removes a policy, a plan or a limit. So the old policies are still in force.
+          todo: The log says which. Fix the file, or apply a removal that you mean with CL.POLICY LOAD.
 
       - alert: CellserverPoliciesDiffer
         expr: cellserver_policy_differing_nodes > 0

@@ -16,6 +16,7 @@ var Command = cli.Command{
 		"URL is " + remote.URLHelp + ". REDISCLI_AUTH may hold the password.\n" +
 		"Each FILE is a snapshot, an AOF, an AOF's manifest or a policy file.\n" +
 		"With --config, it validates directives, users, passwords, policies and certificates. " +
+		"It fails if the server in that dir would hold the policy file back. " +
 		"It names the files that are missing or closed to you, but exits with 0, since they may be on another machine.",
 	Page: "how-to/migrating.md#checking-a-redis",
 	Options: slices.Concat(fileOptions, []cli.Option{
