@@ -112,6 +112,7 @@ func (s *Store) ClosePolicies() {
 	s.policies.writing.Lock()
 	defer s.policies.writing.Unlock()
 	if next := s.policies.last; next.dir != "" && !s.abandoned.Load() {
+		s.Snapshots.wait() // a BGSAVE that finished later would pass for another server's
 		next.stoppedNanos = dataNanos(s.Disk, s.Config())
 		s.keepPolicies(next)
 	}
