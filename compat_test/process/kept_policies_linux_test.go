@@ -173,7 +173,9 @@ func TestStartsThatGoByThePolicyFileAlone(t *testing.T) {
 			s.Stop(syscall.SIGTERM)
 			more := prepare(s)
 			s.write("api minute many\n")
-			s.wantExit(1, ":1: a rule", s.arguments(append(more, "--port", "0", "--unixsocket", filepath.Join(s.dir, "s"))...)...)
+			// A server that got past its policies would exit too, with another error, since it cannot listen there.
+			nowhere := []string{"--port", "0", "--unixsocket", filepath.Join(s.dir, "missing", "socket")}
+			s.wantExit(1, "Fatal error: "+s.file+":1: a rule", s.arguments(append(more, nowhere...)...)...)
 			s.write("api minute 5/1m\n")
 			s.start(more...)
 			s.want("CL.CHECK a tokens 1", "unknown policy")
