@@ -106,11 +106,11 @@ func (c *client) checkBilling() {
 
 	// A top-up is not granted in a period of another kind, and what is left of it applies again in its own.
 	c.script("CL.ASSIGN monthly LIMIT api month 10/day")
-	c.wantCheck("monthly", "api 1", "over, 0 of 10/day")
+	c.wantCheck("monthly", "api 1", "allowed, 9 of 10/day")
 	c.script("CL.ASSIGN monthly LIMIT api month 10/29220d_window")
 	c.wantCheck("monthly", "api 1", "over, 0 of 10/29220d window")
 	c.script("CL.UNASSIGN monthly LIMIT api month")
-	c.wantCheck("monthly", "api 1", "allowed, 478 of 579/month")
+	c.wantCheck("monthly", "api 1", "allowed, 478 of 600/month")
 
 	// A top-up ends with its month, wherever a new billing day puts that, but never after its given end.
 	for _, row := range [][3]string{{"monthly", "02-01", "02-10"}, {"bounded", "02-01", "02-10"}, {"brief", "01-26", "01-26"}} {
@@ -118,7 +118,7 @@ func (c *client) checkBilling() {
 		c.do("CL.ASSIGN", row[0], "CYCLE", "10")
 		c.wantExtraEnd(row[0], row[2])
 	}
-	c.wantCheck("monthly", "api 1", "allowed, 477 of 579/month:10")
+	c.wantCheck("monthly", "api 1", "allowed, 477 of 600/month:10")
 }
 
 // wantExtraEnd compares the end of a caller's last assignment, which is its top-up, with a day in 2051.

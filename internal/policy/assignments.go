@@ -22,11 +22,12 @@ const (
 )
 
 // Notes are kept among the assignments, but are the server's own, and nobody is shown them. They are
-// temporary, and their times are Unix ms. Release 1.1.0 also stores m<, which means nothing here.
+// temporary, and their times are Unix ms.
 const (
 	grantedSubject  = "g"  // followed by policy:limit@end; "largest-sum series" of an extra with that EXAT
 	startSubject    = "m"  // followed by policy:limit; see start.go
 	endSubject      = "m@" // followed by an assignment's subject; see ended.go
+	cutSubject      = "m<" // the same, as release 1.1.0 stores it if only a burst changes
 	parkedSubject   = "m=" // followed by a counter's suffix; see parked.go
 	monthEndSubject = "m>" // followed by policy:limit; see monthend.go
 )

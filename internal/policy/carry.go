@@ -66,11 +66,10 @@ func (ac Account) Carry(as Assignments, c Count, to *Limit) (after Assignments, 
 	} else if began = recentMonth(c.Calendar, c.At); began != 0 {
 		as = as.withStart(to, began, began, began+int64(freshFor))
 	}
-	as, spent := ac.spendTopUp(as, c, to, hasEnded)
 	if hasEnded {
-		return as, 0
+		return ac.spendTopUp(as, c, to), 0
 	}
-	return as, c.Used - spent
+	return as, c.Used
 }
 
 // freshFor is for how long a month counts as just bought.

@@ -12,13 +12,17 @@ import (
 // days later, and must then count as of that end. So the note keeps the stored value alive, with the assignment that has ended,
 // for as long as the usage can last. That command removes both. The note's value is the end in Unix ms.
 
-// NoteEnds gives a note to each temporary plan and override, and removes those of assignments that have been taken back.
+// NoteEnds gives a note to each temporary plan and override whose end can move usage, and removes all others.
 func (ac Account) NoteEnds(as Assignments) Assignments {
-	as = as.WithoutEnds()
+	as = slices.DeleteFunc(slices.Clone(as), func(a limitstate.Assignment) bool { return isEndNote(&a) })
 	for _, a := range as {
-		until := int64(0)
-		for _, l := range ac.limitsOf(a) {
-			until = max(until, emptyAt(l, a.EndMillis))
+		var until int64
+		if policyName, name, isOverride := Overridden(a.Subject); isOverride && ac.Set.Policy(policyName) != nil {
+			until = ac.overrideMatters(ac.Set.Policy(policyName), name, &a, as)
+		} else if string(a.Subject) == PlanSubject {
+			for _, p := range ac.Set.Policies {
+				until = max(until, planMatters(p, &a, as))
+			}
 		}
 		if until > a.EndMillis {
 			as = as.With(limitstate.Assignment{
@@ -29,24 +33,65 @@ func (ac Account) NoteEnds(as Assignments) Assignments {
 	return as
 }
 
+// planMatters is matters for the limits that a plan has in a policy.
+func planMatters(p *Policy, a *limitstate.Assignment, as Assignments) (until int64) {
+	if a.EndMillis == limitstate.Lasting {
+		return 0
+	}
+	after := p.under(string(as.lasting(a.Subject)))
+	for _, l := range p.under(string(a.Value)) {
+		next, _ := Named(after, []byte(l.Name))
+		until = max(until, matters(l, next, a.EndMillis))
+	}
+	return until
+}
+
+// overrideMatters is matters for an override, and whichever rule may follow it.
+func (ac Account) overrideMatters(p *Policy, name []byte, a *limitstate.Assignment, as Assignments) (until int64) {
+	l := ac.Resolver.Override(p, nil, name, a.Value)
+	if l == nil {
+		return 0
+	}
+	if lasting := as.lasting(a.Subject); lasting != nil {
+		return matters(l, ac.Resolver.Override(p, nil, name, lasting), a.EndMillis)
+	}
+	for _, line := range p.lines {
+		if line.Name == l.Name {
+			until = max(until, matters(l, line, a.EndMillis))
+		}
+	}
+	return until
+}
+
 // maxNotedMillis is in the year 2128, so that a period beyond it can still be told in nanoseconds. Lasting is later.
 const maxNotedMillis = 5_000_000_000_000
 
-// limitsOf returns the limits that a temporary plan or override gives, and nil for any other assignment. A plan's
-// inherited limits are among them, since an edit of the file can make them its own.
-func (ac Account) limitsOf(a limitstate.Assignment) (limits []*Limit) {
-	switch policyName, name, isOverride := Overridden(a.Subject); {
-	case a.EndMillis > maxNotedMillis:
-	case isOverride && ac.Set.Policy(policyName) != nil:
-		if l := ac.Resolver.Override(ac.Set.Policy(policyName), nil, name, a.Value); l != nil {
-			limits = append(limits, l)
-		}
-	case string(a.Subject) == PlanSubject:
-		for _, p := range ac.Set.Policies {
-			limits = append(limits, p.Plan(a.Value)...)
+// matters returns until when the usage can last that has to move if one rule follows another at that end, or 0 if none has to.
+// to may be nil. The times are Unix ms.
+func matters(from, to *Limit, end int64) (until int64) {
+	if to == nil || end > maxNotedMillis || !MovesUsage(from, to) && from.Rule.NamesDay == to.Rule.NamesDay {
+		return 0
+	}
+	if from.Rule.Window == to.Rule.Window && !to.Rule.Window { // a parked bucket may return
+		return max(emptyAt(from, end), emptyAt(to, end))
+	}
+	return emptyAt(from, end)
+}
+
+// lasting returns the value of the lasting assignment with that subject, or nil.
+func (as Assignments) lasting(subject []byte) []byte {
+	for i := range as {
+		if as[i].EndMillis == limitstate.Lasting && bytes.Equal(as[i].Subject, subject) {
+			return as[i].Value
 		}
 	}
-	return limits
+	return nil
+}
+
+// lacksEndNote reports whether an assignment is a plan whose end has come to matter in a policy, as by an edit of the file.
+func lacksEndNote(p *Policy, a *limitstate.Assignment, as Assignments) bool {
+	return string(a.Subject) == PlanSubject && a.EndMillis != limitstate.Lasting &&
+		as.Find(endSubject+PlanSubject) == nil && planMatters(p, a, as) > a.EndMillis
 }
 
 // emptyAt returns when a limit's counter is empty at the latest, under any billing day, if it is last used at that time. Both
@@ -63,14 +108,13 @@ func emptyAt(l *Limit, lastUse int64) int64 {
 	return lastUse + int64(float64(l.Rule.Burst)*float64(l.Rule.Period.Milliseconds())/float64(l.Rule.Count))
 }
 
-// WithoutEnds returns a copy without the notes on ends.
-func (as Assignments) WithoutEnds() Assignments {
-	return slices.DeleteFunc(slices.Clone(as), func(a limitstate.Assignment) bool { return bytes.HasPrefix(a.Subject, []byte(endSubject)) })
+func isEndNote(a *limitstate.Assignment) bool {
+	return bytes.HasPrefix(a.Subject, []byte(endSubject)) || bytes.HasPrefix(a.Subject, []byte(cutSubject))
 }
 
 // isDueEnd reports whether an assignment is the note on an end that has passed.
 func isDueEnd(a *limitstate.Assignment, now int64) bool {
-	return bytes.HasPrefix(a.Subject, []byte(endSubject)) && number(a.Value) <= now/nanosPerMilli
+	return isEndNote(a) && number(a.Value) <= now/nanosPerMilli
 }
 
 // HasDueEnd reports whether usage has yet to follow the end of a temporary assignment.
@@ -84,7 +128,11 @@ func (as Assignments) EachEnd(stored Assignments, now int64, visit func(before, 
 	var ends []int64
 	before := as
 	for _, a := range stored {
-		if note := as.Find(endSubject + string(a.Subject)); note != nil && isDueEnd(note, now) && number(note.Value) == a.EndMillis {
+		_, _, isOverride := Overridden(a.Subject)
+		isNoted := func(note limitstate.Assignment) bool {
+			return isDueEnd(&note, now) && number(note.Value) == a.EndMillis
+		}
+		if (isOverride || string(a.Subject) == PlanSubject) && slices.ContainsFunc(as, isNoted) {
 			before, ends = before.With(a), append(ends, a.EndMillis)
 		}
 	}

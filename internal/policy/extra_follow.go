@@ -66,23 +66,20 @@ func (x *extra) calendar() *gcra.Calendar {
 	return c
 }
 
-// spendTopUp takes from a limit's top-up what a count has had of it, if the two part: because the count has ended, or the top-up
-// is suspended. Otherwise those tokens would be granted again. It returns how many they were, and the count is then to lack them.
-func (ac Account) spendTopUp(as Assignments, c Count, to *Limit, hasEnded bool) (after Assignments, spent int64) {
-	if len(as) == 0 {
-		return as, 0
-	}
+// spendTopUp takes from a limit's top-up what a count has had of it, if the top-up goes on although the count has ended.
+// Otherwise those tokens would be granted again.
+func (ac Account) spendTopUp(as Assignments, c Count, to *Limit) Assignments {
 	a := as.Find(ExtraSubject([]byte(to.Policy), []byte(to.Name)))
 	if a == nil {
-		return as, 0
+		return as
 	}
 	x := readExtra(a)
-	staysWithCount := !hasEnded && x.follows(to.Rule.Calendar, ac.Now)
-	if spent = min(x.spendable(), c.Used-c.Allowance); spent <= 0 || staysWithCount || !x.follows(c.Calendar, ac.Now) {
-		return as, 0
+	spent := min(x.spendable(), c.Used-c.Allowance)
+	if spent <= 0 || !x.follows(c.Calendar, ac.Now) || !x.follows(to.Rule.Calendar, ac.Now) {
+		return as
 	}
 	x.gone += spent
-	return as.With(x.assignment(a.Subject)), spent
+	return as.With(x.assignment(a.Subject))
 }
 
 // Stamp gives the top-ups that release 0.5.0 has stored the period in which they apply before a change, since only now is that certain.

@@ -14,8 +14,8 @@ type Choice struct {
 	PlanAssigned bool   // an assignment has chosen Plan, or has kept the call's plan from applying
 	Unknown      bool   // an assignment could not apply, since this node's file lacks it
 
-	// HasDueMove says that a temporary assignment has ended, a parked counter is back in force, or a top-up has yet to
-	// Follow its limit to another period.
+	// HasDueMove says that a temporary assignment has ended or lacks its note, a parked counter is back in force, or
+	// a top-up has yet to Follow its limit to another period.
 	HasDueMove bool
 }
 
@@ -82,7 +82,7 @@ func (r *Resolver) Choose(s *Set, p *Policy, calledPlan []byte, as Assignments, 
 			}
 		} else if l := monthEndOf(a, p, c.Limits); l != nil {
 			r.put(&c, r.withFixedEnd(l, as.fixedEnd(l, l.KeySuffix)))
-		} else if isDueEnd(a, now) || parksAny(a, c.Limits) {
+		} else if isDueEnd(a, now) || lacksEndNote(p, a, as) || parksAny(a, c.Limits) {
 			c.HasDueMove = true
 		}
 	}

@@ -58,7 +58,7 @@ func TestResetAmongManyRules(t *testing.T) {
 	c := dial(t, s)
 	repeatCalls(t, c, 1, 400, "CL.ASSIGN c# LIMIT api minute #/100h", "CL.CHECK c# api #", "CL.UNASSIGN c# ALL")
 	repeatCalls(t, c, 200, 400, "CL.RESET c# api")
-	c.expect("DBSIZE", "199")
+	c.expect("DBSIZE", fmt.Sprint(199+2*(199-60))) // beyond the burst of 60, a parked counter and its note
 	c = dial(t, restart(t, s))
 	repeatCalls(t, c, 1, 200, "CL.RESET c#")
 	c.expect("DBSIZE", "0")

@@ -38,6 +38,9 @@ func (s *Service) catchUp(w *worker, c *Check, as policy.Assignments) (hasChange
 	for i := 0; len(m.as) > 0 && i < len(c.parts); i++ {
 		m.as = m.Follow(m.as, c.parts[i].policy)
 	}
+	if c.hasDueMove {
+		m.as = m.NoteEnds(m.as)
+	}
 	if slices.EqualFunc(as, m.as, isSameAssignment) {
 		return false
 	}

@@ -38,13 +38,21 @@ func (s *Service) Reset(call Call, out *resp.Writer) error {
 	only := ""
 	if len(c.parts) > 0 {
 		only = c.parts[0].policy.Name
-	} else if len(as) > 0 && len(as.WithoutNotes()) == 0 {
-		e.Delete(c.key) // no key may name a caller who has neither assignments nor usage
+	}
+	if as.HasDueEnd(e.Now()) { // storing the assignments would forget those that have ended
+		if as, err = s.catchUpPolicies(w, as); err != nil {
+			return err
+		}
+	}
+	kept := as
+	if only == "" && len(as.WithoutNotes()) == 0 {
+		kept = nil // no key may name a caller who has neither assignments nor usage
 	}
 	mayHaveHolds := !onlyBan && (!s.forgetHolds(e, &c.key, call.Args[1], only) || call.SlotMoves)
 	remove := func(suffix string) {
 		c.keyBytes = append(c.keyBytes[:len(c.key.Bytes)], suffix...)
 		key := s.shards.Key(c.key.DB, c.keyBytes)
+		kept = kept.Unpark(suffix)
 		switch v, isLive := e.PeekValue(key); {
 		case !isLive:
 		case !strings.HasSuffix(suffix, policy.ResetSuffix):
@@ -61,6 +69,9 @@ func (s *Service) Reset(call Call, out *resp.Writer) error {
 		remove(":" + only + ":ban")
 	} else {
 		e.EachSuffix(c.key.DB, c.key.Bytes, only, remove)
+	}
+	if len(kept) < len(as) {
+		storeAssignments(e, c.key, kept)
 	}
 	if slices.Sort(removed); len(removed) > 0 {
 		s.record("CL.RESET", call, removed)
