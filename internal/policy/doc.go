@@ -44,9 +44,10 @@
 // part of a suspended top-up applies again if the limit returns before the top-up ends. A repetition with the same
 // EXAT and a smaller total lowers a top-up that is in force, and is logged as a warning.
 //
-// A top-up parts from its count if that starts at 0 in a fresh month. The server then counts as spent whatever the caller has used above the count of the assigned rule, even if the calls
-// have named another plan. The usage includes the estimates of open reservations, and a smaller settlement
-// later does not give that part of the top-up back.
+// A top-up parts from its count if that starts at 0 in a fresh month. The server then counts as spent
+// whatever the caller has used above the count of the assigned rule, even if the calls have named another plan.
+// The usage includes the estimates of open reservations, and a smaller settlement later does not give that part
+// of the top-up back.
 //
 // Say that 200,000 of a top-up of 500,000 are spent in that way. A new sum of 600,000 raises the limit by
 // 400,000. One of 50,000 cannot be the total, so it is a new top-up that replaces the old one. But with the

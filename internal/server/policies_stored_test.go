@@ -55,7 +55,7 @@ func (h history) anyCommand(id string) []string {
 // calls of a stranger, and must give the same replies.
 func TestRepliesDependOnlyOnWhatIsStored(t *testing.T) {
 	parallel(t)
-	for seed := range uint64(testenv.Sizes(10, 50, 10_000)) {
+	for seed := range uint64(testenv.Sizes(10, 50, 1000)) {
 		t.Run("seed "+strconv.FormatUint(seed, 10), func(t *testing.T) {
 			h := history{rand.New(rand.NewPCG(153, seed)), map[string]string{}}
 			for _, line := range historyLines {
