@@ -3,6 +3,7 @@ package policy
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -62,7 +63,7 @@ func (as Assignments) CalendarOf(l *Limit, suffix string, c *gcra.Calendar) *gcr
 
 // fixedEnd returns the end that a note gives one of a limit's counters, in Unix ns, or 0.
 func (as Assignments) fixedEnd(l *Limit, suffix string) int64 {
-	if len(as) == 0 {
+	if !slices.ContainsFunc(as, IsNote) {
 		return 0
 	}
 	if note := as.Find(monthEndSubjectOf(l)); note != nil {

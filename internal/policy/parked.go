@@ -17,7 +17,7 @@ func (as Assignments) Park(suffix string, emptyAt int64) Assignments {
 
 // IsParked reports whether the counter with that suffix is.
 func (as Assignments) IsParked(suffix string) bool {
-	return len(as) > 0 && as.Find(parkedSubject+suffix) != nil
+	return slices.ContainsFunc(as, func(a limitstate.Assignment) bool { return parks(&a, suffix) })
 }
 
 // Unpark returns the assignments without the note on the counter with that suffix.
@@ -39,6 +39,10 @@ func (l *Limit) Aside() *Limit {
 
 // parksAny reports whether an assignment is the note on the counter of one of the limits.
 func parksAny(a *limitstate.Assignment, limits []*Limit) bool {
-	suffix, isNote := bytes.CutPrefix(a.Subject, []byte(parkedSubject))
-	return isNote && slices.ContainsFunc(limits, func(l *Limit) bool { return l.KeySuffix == string(suffix) })
+	return IsNote(*a) && slices.ContainsFunc(limits, func(l *Limit) bool { return parks(a, l.KeySuffix) })
+}
+
+func parks(a *limitstate.Assignment, suffix string) bool {
+	own, isNote := bytes.CutPrefix(a.Subject, []byte(parkedSubject))
+	return isNote && string(own) == suffix
 }
