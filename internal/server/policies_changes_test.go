@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"strings"
 	"testing"
@@ -55,6 +56,22 @@ func TestUsageMovesOnAFullServer(t *testing.T) {
 		CL.RESET c3 mail month 500 => OK
 		CL.USAGE c3 mail => *"used" 60 *"used" 500 *
 		DBSIZE => 80`)
+}
+
+// An edit can park a counter of every caller, for which a full server has no room.
+func TestFullServerParksNoCounter(t *testing.T) {
+	parallel(t)
+	s := startTimedServer(t, rand.New(rand.NewPCG(1, 1)), manualTime, "mail day 100/1d\n")
+	expectReplies(t, s.client, `
+		CL.CHECK early mail 60 => [0 *
+		CL.CHECK late mail 60 => [0 *`)
+	s.load("mail day 10/1d\n")
+	expectReplies(t, s.client, `
+		CL.CHECK early mail 1 => [1 *
+		EXISTS cl:{early} cl:{early}:mail:day:100/1d cl:{early}:mail:day:10/1d => 3
+		CONFIG SET maxmemory 1 => OK
+		CL.CHECK late mail 1 => [1 *
+		KEYS cl:{late}* => ["cl:{late}:mail:day:10/1d"]`)
 }
 
 // Replicas and the AOF must not hear of a move that only a read has supposed.
