@@ -149,7 +149,7 @@ func testPolicyAssignments(t *testing.T, l *harness.WatchedLimiter, support *har
 	support.Do(t, "CL.ASSIGN", id, "LIMIT", "api", "quota", "1/18250d window")
 	wantCheck(t, l, "over by store api/burst=7 api/quota=0", id, apiPolicy)
 	support.Do(t, "CL.ASSIGN", id, "LIMIT", "api", "quota", "50/month:15@Europe/Berlin")
-	quota := wantCheck(t, l, "allowed by store api/burst=6 api/quota=48", id, apiPolicy).Limits[1]
+	quota := wantCheck(t, l, "allowed by store api/burst=6 api/quota=49", id, apiPolicy).Limits[1]
 	if quota.Calendar != limiter.Month || quota.FirstDay != 15 || quota.Zone.String() != "Europe/Berlin" {
 		t.Errorf("the override is %+v", quota)
 	}

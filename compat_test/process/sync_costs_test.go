@@ -130,10 +130,9 @@ func TestSyncWithServerThatRefusesAll(t *testing.T) {
 // TestSyncKeepsUsage changes a plan and a billing day at once. Under the old billing day, the new plan's month would be a fresh one.
 func TestSyncKeepsUsage(t *testing.T) {
 	t.Parallel()
-	arguments := withPlans(t)
-	harness.WriteText(t, arguments[1], "api n 100/year\napi:pro n 50/month\n")
+	arguments, now := withPlans(t), time.Now().UTC()
+	harness.WriteText(t, arguments[1], fmt.Sprintf("api n 100/month:%d\napi:pro n 50/month\n", now.AddDate(0, 0, -15).Day()))
 	n := harness.StartSingleStore(t, arguments...)[0]
-	now := time.Now().UTC()
 	n.Do(t, "CL.ASSIGN", "acme", "CYCLE", now.Add(-time.Hour).Format("2T15:04:05@UTC"))
 	n.Do(t, "CL.CHECK", "acme", "api", 7)
 	harness.SyncRun{URL: n.URL()}.Want(t, fmt.Sprintf("id,plan,cycle\nacme,pro,%d\n", now.AddDate(0, 0, -10).Unix()), 0, "1 changed")

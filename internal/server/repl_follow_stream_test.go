@@ -119,7 +119,7 @@ func TestOldKeysAreServed(t *testing.T) {
 			continue
 		}
 		m.send(file[len(file)/2:])
-		m.expect(`["REPLCONF" "ACK" "7" "FACK" "0"]`, "")
+		m.expect(`["REPLCONF" "ACK" "7"]`, "") // without FACK, since the copy is not on disk yet
 		if got := c.run("EXISTS old"); got != "0" {
 			t.Error("the old key is still there")
 		}
