@@ -71,9 +71,17 @@ func TestChartSinglePod(t *testing.T) {
 		t.Error("new policies restart the pod")
 	}
 	harness.WriteText(t, filepath.Join(r.configDir, "policies.conf"), policies)
-	harness.WaitFor(t, "the removal is held back", func() bool { return strings.Contains(as("support", "INFO", "health"), "would remove the policy api") })
-	r.lose(pod) // the manual applies a removal by a restart
+	isHeldBack := func() bool { return strings.Contains(as("support", "INFO", "health"), "would remove the policy api") }
+	harness.WaitFor(t, "the removal is held back", isHeldBack)
+	r.lose(pod)
 	r.start(pod)
+	harness.WaitFor(t, "the removal is held back after a restart", isHeldBack)
+	if got := as("app", "CL.CHECK", "acme", "api", 0); !strings.Contains(got, "1000/1m") {
+		t.Errorf("the restart has lost the plan's limit: %s", got)
+	}
+	if got := as("admin", "CL.POLICY", "LOAD"); got != "OK<nil>" {
+		t.Errorf("the manual's way to apply a removal: %s", got)
+	}
 	harness.WaitFor(t, "the plan has its new limit", func() bool { return strings.Contains(as("app", "CL.CHECK", "acme", "new", 0), "777/day") })
 
 	if maps.Equal(podAnnotations(renderChart(t, shippedPolicies, "--set=single=true,config=loglevel debug")), podAnnotations(r.chart)) {
