@@ -79,8 +79,9 @@ func TestChartSinglePod(t *testing.T) {
 	if got := as("app", "CL.CHECK", "acme", "api", 0); !strings.Contains(got, "1000/1m") {
 		t.Errorf("the restart has lost the plan's limit: %s", got)
 	}
-	if got := as("admin", "CL.POLICY", "LOAD"); got != "OK<nil>" {
-		t.Errorf("the manual's way to apply a removal: %s", got)
+	admin := harness.GoRedis(t, pod.Process, func(o *redis.Options) { o.Password = r.password }) // as redis-cli in the pod is
+	if err := admin.Do(t.Context(), "CL.POLICY", "LOAD").Err(); err != nil {
+		t.Errorf("the manual's way to apply a removal: %v", err)
 	}
 	harness.WaitFor(t, "the plan has its new limit", func() bool { return strings.Contains(as("app", "CL.CHECK", "acme", "new", 0), "777/day") })
 
