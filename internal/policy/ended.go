@@ -88,10 +88,17 @@ func (as Assignments) lasting(subject []byte) []byte {
 	return nil
 }
 
-// lacksEndNote reports whether an assignment is a plan whose end has come to matter in a policy, as by an edit of the file.
+// lacksEndNote reports whether an assignment is a plan whose end matters in a policy for longer than a note says, as after an
+// edit of the file.
 func lacksEndNote(p *Policy, a *limitstate.Assignment, as Assignments) bool {
-	return string(a.Subject) == PlanSubject && a.EndMillis != limitstate.Lasting &&
-		as.Find(endSubject+PlanSubject) == nil && planMatters(p, a, as) > a.EndMillis
+	if string(a.Subject) != PlanSubject || a.EndMillis == limitstate.Lasting {
+		return false
+	}
+	noted := a.EndMillis
+	if note := as.Find(endSubject + PlanSubject); note != nil {
+		noted = note.EndMillis
+	}
+	return planMatters(p, a, as) > noted
 }
 
 // emptyAt returns when a limit's counter is empty at the latest, under any billing day, if it is last used at that time. Both

@@ -292,7 +292,7 @@ func (c *ledgerCustomer) changeRate(to ledgerRate, now time.Time, isEdit bool) {
 	var sources []*ledgerBucket
 	if from.every != to.every {
 		c.bucket, sources = cmp.Or(c.parked[to.every], newLedgerBucket(to.every)), append(sources, old)
-		if delete(c.parked, to.every); old.used(now) > to.burst {
+		if delete(c.parked, to.every); old.used(now) > to.burst || old.used(now) == 0 { // an empty one keeps its holds
 			c.parked[from.every] = old
 		}
 	}
@@ -314,6 +314,15 @@ func (c *ledgerCustomer) changeRate(to ledgerRate, now time.Time, isEdit bool) {
 	}
 }
 
+// hasParked reports whether any bucket waits with tokens.
+func (c *ledgerCustomer) hasParked(now time.Time) bool {
+	return slices.ContainsFunc(c.waitingBuckets(), func(b *ledgerBucket) bool { return b.used(now) > 0 })
+}
+
+func (c *ledgerCustomer) waitingBuckets() []*ledgerBucket {
+	return slices.AppendSeq(slices.Collect(maps.Values(c.parked)), maps.Values(c.uncut))
+}
+
 // settle gives back what a ticket has not cost, wherever its tokens are. It reports whether the count in force had them.
 func (c *ledgerCustomer) settle(t *ledgerTicket, cost int64, now time.Time) (isRefunded bool) {
 	for _, n := range []*ledgerCount{&c.ledgerCount, &c.waiting} {
@@ -321,7 +330,7 @@ func (c *ledgerCustomer) settle(t *ledgerTicket, cost int64, now time.Time) (isR
 			n.used = max(0, n.used-(t.estimate-cost))
 		}
 	}
-	for _, b := range slices.Concat([]*ledgerBucket{c.bucket}, slices.Collect(maps.Values(c.parked)), slices.Collect(maps.Values(c.uncut))) {
+	for _, b := range append(c.waitingBuckets(), c.bucket) {
 		if h, has := b.holds[t]; has {
 			b.take(now, -min(max(0, h.tokens-cost), b.tokensUntil(h.regainedAt, now)))
 		}

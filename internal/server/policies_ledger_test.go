@@ -111,7 +111,7 @@ func (r *ledgerRun) follow(c *ledgerCustomer, isEdit bool) {
 func (r *ledgerRun) followLater(isEdit bool, customers ...*ledgerCustomer) {
 	for _, c := range customers {
 		ends := []time.Time{r.now.Add(time.Duration(r.random.IntN(48*3600)) * time.Second), c.end, c.waiting.end, c.topUp.end, c.bucket.fullAt}
-		if len(c.parked)+len(c.uncut) > 0 || c.bucket.used(r.now) > c.rate.burst { // an edit moves those as of the call
+		if c.hasParked(r.now) || c.bucket.used(r.now) > c.rate.burst { // an edit moves those as of the call
 			ends = append(ends, r.now.Add(time.Second))
 		}
 		r.follow(c, isEdit)
