@@ -52,6 +52,16 @@ func (ac Account) KeepMonth(as Assignments, from *gcra.Calendar, at int64, to *L
 	return as, ac.Resolver.withFixedEnd(to, as.fixedEnd(to, to.KeySuffix))
 }
 
+// WithMonthEndsOf adds the notes on months' ends that have expired, but are still stored. A move as of an earlier time needs them.
+func (as Assignments) WithMonthEndsOf(stored Assignments) Assignments {
+	for _, a := range stored {
+		if bytes.HasPrefix(a.Subject, []byte(monthEndSubject)) {
+			as = as.With(a)
+		}
+	}
+	return as
+}
+
 // CalendarOf returns the calendar, which may be nil, by which one of a limit's counters is read.
 func (as Assignments) CalendarOf(l *Limit, suffix string, c *gcra.Calendar) *gcra.Calendar {
 	if end := as.fixedEnd(l, suffix); c != nil && end != c.FixedEnd {

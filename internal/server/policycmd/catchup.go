@@ -55,7 +55,9 @@ func (m *mover) applyEnds() {
 		return
 	}
 	stored, _ := limitstate.DecodeAssignments(nil, slices.Clone(m.engine.PeekString(m.prefix)), 0) // m.as has come from it
+	m.as = m.as.WithMonthEndsOf(stored)
 	m.as.EachEnd(stored, m.Now, m.moveAll)
+	m.as = slices.DeleteFunc(slices.Clone(m.as), func(a limitstate.Assignment) bool { return a.EndMillis <= nowMillis(m.engine) })
 	m.as = m.NoteEnds(m.Follow(m.as, nil))
 }
 
