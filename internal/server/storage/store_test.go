@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -37,6 +38,7 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T, disk *vfstest.Disk, lines ...string) *fixture {
+	var shardUse sync.Mutex
 	// A bubble begins in 2000, and files take no number that small for a TAT.
 	time.Sleep(time.Until(time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC)))
 	c := unittest.Config(t, append([]string{`save ""`}, lines...)...)
@@ -50,8 +52,12 @@ func newFixture(t *testing.T, disk *vfstest.Disk, lines ...string) *fixture {
 
 		Scripts: &scriptstore.Store{Cache: script.New(script.Options{})},
 
-		UsedBytes:     func() int64 { return f.usedBytes },
-		BetweenPasses: directly,
+		UsedBytes: func() int64 { return f.usedBytes },
+		BetweenPasses: func(i int, encode func()) error {
+			shardUse.Lock() // a snapshot and a rewrite can run at once
+			defer shardUse.Unlock()
+			return directly(i, encode)
+		},
 		AttachAOF: func(aof *persistence.Log) {
 			for _, i := range f.Shards.All() {
 				f.Shards.At(i).KeepIn(aof)
