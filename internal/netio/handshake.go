@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -23,6 +24,8 @@ type Handshakes struct {
 	MaxBytes int64
 	// Failed, unless nil, is told of each handshake that has failed.
 	Failed func(peer net.Addr, err error)
+	// PlainReply is sent to a client whose first bytes are not TLS.
+	PlainReply string
 
 	mu       sync.Mutex // guards MaxBytes
 	underWay atomic.Int64
@@ -105,6 +108,10 @@ func (h *Handshakes) shakeHands(tc *tls.Conn, take func(nc net.Conn)) {
 	if err := tc.HandshakeContext(ctx); err != nil {
 		if h.Failed != nil {
 			h.Failed(tc.RemoteAddr(), err)
+		}
+		// A silent close would look like an outage. The reply fits into the empty socket, so this does not wait.
+		if record, isPlain := errors.AsType[tls.RecordHeaderError](err); isPlain && record.Conn != nil {
+			_, _ = io.WriteString(record.Conn, h.PlainReply)
 		}
 		tc.NetConn().Close()
 		return

@@ -27,6 +27,7 @@ func (s *Server) accept(l *loop) error {
 	s.handshakes.Config = s.tls.Load
 	s.handshakes.Admit = s.admitHandshake
 	s.handshakes.Failed = s.noteFailedHandshake
+	s.handshakes.PlainReply = "-DENIED this port needs TLS: use a rediss:// URL, or redis-cli --tls\r\n"
 	s.handshakes.Accept(s.sockets.WatchAccepted(s.listeners.TLS), s.acceptor)
 	s.acceptStandalone()
 	return nil

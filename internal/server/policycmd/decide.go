@@ -271,19 +271,29 @@ func (w *worker) probe(checks []*Check, v *verdict) error {
 
 // conclude adds to a verdict the decisions of the limits that can refuse.
 func (w *worker) conclude(checks []*Check, v *verdict) {
-	w.enforced, w.indexes = w.enforced[:0], w.indexes[:0]
-	for _, c := range checks {
-		for i := range c.limits {
-			if !c.limits[i].NeverRefuses {
-				w.enforced, w.indexes = append(w.enforced, c.decisions[i]), append(w.indexes, c.first+i)
-			}
-		}
+	// A concurrency slot says nothing about a caller's quota, so it is reported only if it refuses, or is all there is.
+	if w.collectEnforced(checks, false); len(w.enforced) == 0 {
+		w.collectEnforced(checks, true)
 	}
 	if len(w.enforced) == 0 {
 		return
 	}
 	if index := v.add(w.enforced); v.status != statusBarred {
 		v.decisive = w.indexes[index]
+	}
+}
+
+// collectEnforced lists the decisions of the limits that can refuse. Those that have granted a concurrency
+// slot are among them only if withSlots is true.
+func (w *worker) collectEnforced(checks []*Check, withSlots bool) {
+	w.enforced, w.indexes = w.enforced[:0], w.indexes[:0]
+	for _, c := range checks {
+		for i := range c.limits {
+			hasGrantedSlot := c.limits[i].Concurrent && !c.decisions[i].Limited
+			if !c.limits[i].NeverRefuses && (withSlots || !hasGrantedSlot) {
+				w.enforced, w.indexes = append(w.enforced, c.decisions[i]), append(w.indexes, c.first+i)
+			}
+		}
 	}
 }
 
