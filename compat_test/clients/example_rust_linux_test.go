@@ -16,6 +16,7 @@ func rustExample() example {
 	return example{
 		folder: "rust", addressSetting: "CELLSERVER_NODES", build: buildRustExample,
 		outageStatus: http.StatusOK, timeout: time.Second, warning: "rate limit not checked",
+		proxySetting: "TRUSTED_PROXIES", listProxies: trustedProxies,
 	}
 }
 

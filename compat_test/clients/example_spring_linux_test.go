@@ -17,6 +17,14 @@ func springBootExample() example {
 		folder: "spring-boot", addressSetting: "SPRING_DATA_REDIS_CLUSTER_NODES", build: buildSpringBootExample,
 		plainSetting: func(port string) string { return "SPRING_DATA_REDIS_PORT=" + port },
 		outageStatus: http.StatusOK, timeout: time.Second, warning: "Rate limit not checked",
+		proxySetting: "server.tomcat.remoteip.internal-proxies",
+		listProxies: func(network string) []string {
+			settings := []string{"SERVER_FORWARDHEADERSSTRATEGY=native"}
+			if network != "" {
+				settings = append(settings, "SERVER_TOMCAT_REMOTEIP_INTERNALPROXIES="+network)
+			}
+			return settings
+		},
 	}
 }
 

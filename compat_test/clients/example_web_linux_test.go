@@ -18,9 +18,9 @@ import (
 // This file runs the examples for Ruby, PHP and .NET. README.md says how to choose their versions.
 
 // webExample describes an example whose requests pass in an outage, after about a second.
-func webExample(folder string, build func(*testing.T, string) launcher) example {
+func webExample(folder, proxySetting string, build func(*testing.T, string) launcher) example {
 	return example{
-		folder: folder, build: build,
+		folder: folder, build: build, proxySetting: proxySetting,
 		outageStatus: http.StatusOK, timeout: time.Second, warning: "Rate limit not checked",
 	}
 }
@@ -37,7 +37,8 @@ func skipOptional(t *testing.T, need string) {
 
 // rubyExample has the timeout of one attempt, because a call that is held for that long counts twice.
 func rubyExample() example {
-	e := webExample("ruby", buildRails("redis"))
+	e := webExample("ruby", "config.action_dispatch.trusted_proxies", buildRails("redis"))
+	e.listProxies = trustedProxies
 	e.addressSetting, e.plainSetting = "CELLSERVER_ADDRESS", addressOf
 	e.timeout, e.isStandalone = 500*time.Millisecond, true
 	return e
@@ -84,7 +85,8 @@ func buildRails(client string) func(*testing.T, string) launcher {
 }
 
 func phpExample() example {
-	e := webExample("php", buildLaravel)
+	e := webExample("php", "config/trustedproxy.php", buildLaravel)
+	e.listProxies = trustedProxies
 	e.addressSetting, e.plainSetting = "CELLSERVER_ADDRESS", addressOf
 	e.isStandalone = true
 	return e
@@ -138,12 +140,12 @@ func writeLaravel(t *testing.T, files string, l launch) (folder string) {
 
 func TestDotnetExample(t *testing.T) {
 	needNuGet(t)
-	testExample(t, webExample("dotnet", buildDotnet))
+	testExample(t, webExample("dotnet", "KnownProxies", buildDotnet))
 }
 
 func TestDotnetClusterExample(t *testing.T) {
 	needNuGet(t)
-	testExample(t, webExample("dotnet", func(t *testing.T, folder string) launcher {
+	testExample(t, webExample("dotnet", "KnownProxies", func(t *testing.T, folder string) launcher {
 		// The line for cluster mode is in a comment, and takes the place of the line for the standalone port.
 		replaceInProgram(t, folder, "\nvar options = ", "\n// standalone: ")
 		replaceInProgram(t, folder, "\n// var options = ", "\nvar options = ")

@@ -37,6 +37,10 @@ type example struct {
 	plainSetting func(port string) string
 	// isStandalone is set if it connects to the standalone port.
 	isStandalone bool
+	// proxySetting is what the error about an unlisted proxy names.
+	proxySetting string
+	// listProxies returns the settings that trust a network, or no proxy if it is empty. It is nil if that takes code.
+	listProxies func(network string) []string
 
 	// These are what examples/README.md promises for a request that the server does not decide.
 	outageStatus int
@@ -77,10 +81,17 @@ func testExample(t *testing.T, e example) {
 	step(t, "start before the servers", r.startBeforeServers)
 	step(t, "429", r.useUpLimit)
 	t.Run("forwarding headers", r.ignoreHeaders)
+	t.Run("unlisted proxy", r.rejectUnlistedProxy)
+	if e.listProxies != nil {
+		t.Run("listed proxy", r.trustListedProxy)
+	}
 	t.Run("IPv6", r.countIPv6)
 	t.Run("mapped IPv4", r.countMappedIPv4)
 	t.Run("rejected login", r.rejectLogins)
 	t.Run("missing permission", r.denyCommand)
+	if e.addressSetting != "" {
+		t.Run("wrong server", r.rejectWrongServers)
+	}
 	if e.plainSetting != nil {
 		t.Run("plain server", r.usePlainServer)
 	}
@@ -140,7 +151,10 @@ func (e example) connect(program launcher, to exampleAddresses) launcher {
 	}
 }
 
-var exampleRate = regexp.MustCompile(`\b15(\W{1,4})30(\W{1,4})60\b`)
+var (
+	exampleRate = regexp.MustCompile(`\b15(\W{1,4})30(\W{1,4})60\b`)
+	exampleNode = regexp.MustCompile(`10\.0\.0\.[1-9]`)
+)
 
 // copyFiles returns a copy of the example's folder with the test's rate, so that no build writes into the checkout. If the
 // example has no setting for its address, the copy has the test's addresses too.
@@ -167,7 +181,7 @@ func (e example) copyFiles(t *testing.T, to exampleAddresses) (folder string) {
 		rates += len(exampleRate.FindAllString(text, -1))
 		text = exampleRate.ReplaceAllString(text, "15${1}1${2}"+strconv.Itoa(examplePeriod))
 		text = strings.NewReplacer(addresses...).Replace(text)
-		if e.addressSetting == "" && strings.Contains(text, "10.0.0.") {
+		if e.addressSetting == "" && exampleNode.MatchString(text) {
 			t.Fatalf("%s/%s has an address that the test cannot replace", source, name)
 		}
 		return os.WriteFile(filepath.Join(folder, name), []byte(text), 0o600)

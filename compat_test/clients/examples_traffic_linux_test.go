@@ -53,7 +53,7 @@ func (l launch) exporting(words ...string) []string {
 type launcher func(launch) []string
 
 // exampleSetting matches the variables that an example must not inherit from whoever runs the tests.
-var exampleSetting = regexp.MustCompile(`^(CELLSERVER_(ADDRESS|NODES|USER|PASSWORD)|SPRING_\w+)=`)
+var exampleSetting = regexp.MustCompile(`^(CELLSERVER_(ADDRESS|NODES|USER|PASSWORD)|SPRING_\w+|TRUSTED_PROXIES)=`)
 
 // startApplication does not wait until it answers.
 func startApplication(t *testing.T, commandFor launcher, l launch) *application {

@@ -26,9 +26,14 @@ await Task.WhenAny(CheckLogin(), Task.Delay(3000)); // during an outage, the che
 app.MapGet("/", () => "hello").AddEndpointFilter(async (context, next) =>
 {
     var http = context.HttpContext;
-    // Behind a proxy, all callers share the proxy's limit. Configure UseForwardedHeaders, and list your proxy in
-    // KnownProxies. To count by user, put the user's ID in the key.
-    var key = $"api:{Caller(http.Connection.RemoteIpAddress!)}";
+    var ip = http.Connection.RemoteIpAddress!;
+    // UseForwardedHeaders adds X-Original-For when it believes a proxy. Without that, all callers would share one limit.
+    if (http.Request.Headers.ContainsKey("X-Forwarded-For") && !http.Request.Headers.ContainsKey("X-Original-For") && IsInternal(ip))
+    {
+        throw new InvalidOperationException(
+            $"The request came through the proxy {ip}. Call UseForwardedHeaders, and list it in KnownProxies.");
+    }
+    var key = $"api:{Caller(ip)}"; // to count by user, put the user's ID in the key
     try
     {
         // WaitAsync limits the wait, because the client checks its own timeouts only once a second.
@@ -39,7 +44,7 @@ app.MapGet("/", () => "hello").AddEndpointFilter(async (context, next) =>
             return Results.StatusCode(429);
         }
     }
-    catch (Exception e) when (!e.Message.StartsWith("NOPERM")) // a missing permission is not an outage
+    catch (Exception e) when (!Regex.IsMatch(e.Message, "^NOPERM|unknown command")) // a mistake in the setup is not an outage
     {
         // Alert on this error, because no limit applies meanwhile. To refuse the request instead, return
         // Results.StatusCode(503) after logging it.
@@ -61,6 +66,10 @@ async Task<RedisResult> Throttle(RedisKey key)
     try { return await Send(); }
     catch (RedisException) { return await Send(); } // a planned failover can fail the first attempt
 }
+
+static bool IsInternal(IPAddress ip) =>
+    "10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 100.64.0.0/10 169.254.0.0/16 127.0.0.0/8 ::1/128 fc00::/7 fe80::/10".Split(' ')
+        .Any(network => IPNetwork.Parse(network).Contains(ip.IsIPv4MappedToIPv6 ? ip.MapToIPv4() : ip));
 
 // An IPv6 client can use any address in its /64.
 static string Caller(IPAddress ip)

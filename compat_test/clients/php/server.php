@@ -18,6 +18,7 @@ $app->instance('env', 'production');
 $app->bootstrapWith([Foundation\Bootstrap\LoadEnvironmentVariables::class]);
 $app->instance('config', new Repository([
     'cellserver' => require __DIR__ . '/config/cellserver.php',
+    'trustedproxy' => require __DIR__ . '/config/trustedproxy.php',
     'logging' => ['default' => 'errorlog', 'channels' => ['errorlog' => ['driver' => 'errorlog']]],
     'view' => ['paths' => []],
 ]));
@@ -35,4 +36,5 @@ if (PHP_SAPI === 'cli') {
 }
 
 require __DIR__ . '/routes/web.php';
-$app->make(Foundation\Http\Kernel::class)->handle(Illuminate\Http\Request::capture())->send();
+$app->make(Foundation\Http\Kernel::class)->pushMiddleware(Illuminate\Http\Middleware\TrustProxies::class)
+    ->handle(Illuminate\Http\Request::capture())->send();

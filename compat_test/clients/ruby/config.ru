@@ -1,5 +1,6 @@
 # As much of a new Rails application as examples/ruby needs. The test puts the example's files beside this one.
 
+require 'ipaddr'
 require 'logger'
 require 'socket'
 require 'rails'
@@ -21,6 +22,7 @@ class Example < Rails::Application
   config.secret_key_base = 'unused'
   config.logger = Logger.new($stdout)
   config.log_level = :warn
+  config.action_dispatch.trusted_proxies = ENV['TRUSTED_PROXIES']&.split(',')&.map { IPAddr.new(_1) }
 end
 
 run Example.initialize!

@@ -9,18 +9,26 @@
 //! ```
 
 use axum::extract::{ConnectInfo, Request, State};
-use axum::http::{header::RETRY_AFTER, StatusCode};
+use axum::http::{header::RETRY_AFTER, HeaderMap, StatusCode};
 use axum::middleware::{from_fn_with_state, Next};
 use axum::response::{IntoResponse, Response};
 use axum::{routing::get, Router};
+use ipnet::IpNet;
 use redis::cluster::{ClusterClient, ClusterConfig};
 use redis::cluster_async::ClusterConnection;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr};
-use std::{env, error::Error, time::Duration};
+use std::{env, error::Error, sync::LazyLock, time::Duration};
 use tokio::sync::watch;
+
+// List your proxies' networks, as in 10.0.0.0/24,10.0.1.5/32. An empty value means that there is no proxy.
+static PROXIES: LazyLock<Option<Vec<IpNet>>> = LazyLock::new(|| {
+    let list = env::var("TRUSTED_PROXIES").ok()?;
+    Some(list.split_terminator(',').map(|net| net.trim().parse().expect("a network in TRUSTED_PROXIES")).collect())
+});
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
+    LazyLock::force(&PROXIES);
     // List the nodes with their ordinary ports, and with commas between them. With the Helm chart, list only
     // cellserver:6379.
     let nodes = env::var("CELLSERVER_NODES").unwrap_or("127.0.0.1:6379".into());
@@ -52,9 +60,12 @@ async fn limit(
     request: Request,
     next: Next,
 ) -> Response {
-    // Behind a proxy, all requests come from the proxy's address, so build the key from the authenticated user's ID
-    // instead.
-    let key = match peer.ip().to_canonical() {
+    let Some(client) = client_address(peer.ip().to_canonical(), request.headers()) else {
+        eprintln!("the request came through the proxy {}; list it in TRUSTED_PROXIES", peer.ip());
+        return StatusCode::INTERNAL_SERVER_ERROR.into_response();
+    };
+    // To count by user, put the user's ID in the key.
+    let key = match client {
         IpAddr::V4(ip) => format!("api:{ip}"),
         // An IPv6 client can use any address in its /64.
         IpAddr::V6(ip) => format!("api:{}/64", Ipv6Addr::from_bits(ip.to_bits() >> 64 << 64)),
@@ -71,7 +82,7 @@ async fn limit(
         Ok([_, _, _, retry_after, _]) => {
             (StatusCode::TOO_MANY_REQUESTS, [(RETRY_AFTER, retry_after)]).into_response()
         }
-        Err(error) if error.code() == Some("NOPERM") => {
+        Err(error) if is_mistake(&error) => {
             eprintln!("cellserver rejects the call: {error}");
             StatusCode::INTERNAL_SERVER_ERROR.into_response()
         }
@@ -84,11 +95,38 @@ async fn limit(
     }
 }
 
+// This returns None behind a proxy that is not listed, where all callers would share one limit.
+fn client_address(mut ip: IpAddr, headers: &HeaderMap) -> Option<IpAddr> {
+    let Some(proxies) = &*PROXIES else {
+        let is_internal = match ip {
+            IpAddr::V4(ip) => {
+                ip.is_private() || ip.is_loopback() || ip.is_link_local() || matches!(ip.octets(), [100, 64..128, ..])
+            }
+            IpAddr::V6(ip) => ip.is_unique_local() || ip.is_loopback() || ip.is_unicast_link_local(),
+        };
+        return (!is_internal || !headers.contains_key("x-forwarded-for")).then_some(ip);
+    };
+    let hops = headers.get_all("x-forwarded-for").iter().flat_map(|line| line.as_bytes().split(|&byte| byte == b','));
+    for hop in hops.rev().map_while(|hop| str::from_utf8(hop).ok()?.trim().parse::<IpAddr>().ok()) {
+        if proxies.iter().any(|proxy| proxy.contains(&ip)) {
+            ip = hop.to_canonical();
+        }
+    }
+    Some(ip)
+}
+
+// A mistake in the setup is not an outage.
+fn is_mistake(error: &redis::RedisError) -> bool {
+    ["WRONGPASS", "NOAUTH", "NOPERM", "DENIED", "unknown command", "cluster support disabled", "Parse"]
+        .iter()
+        .any(|text| error.to_string().contains(text) || error.code() == Some(text))
+}
+
 // To a request, a rejected login looks like an outage, so check the login until it has worked once.
 async fn check_login(client: ClusterClient) {
     while let Err(error) = client.get_async_connection().await {
-        if ["WRONGPASS", "NOAUTH", "NOPERM", "DENIED"].iter().any(|code| error.to_string().contains(code)) {
-            eprintln!("cellserver rejects the login: {error}");
+        if is_mistake(&error) {
+            eprintln!("the server rejects the connection: {error}");
             std::process::exit(1);
         }
         tokio::time::sleep(Duration::from_millis(500)).await;

@@ -8,23 +8,20 @@ use Illuminate\Http\Request;
 use Illuminate\Support\Facades\Log;
 use Redis;
 
-// This middleware allows each client address 16 requests at once, and after that 30 every 60 seconds. It needs PHP 8,
+// This middleware allows each client address 16 requests at once, and after that 30 every 60 seconds. It needs PHP 8.2,
 // and phpredis 5.3 or later, which you can install with `apt install php-redis` or `pecl install redis`.
 class RateLimit
 {
     public function handle(Request $request, Closure $next)
     {
-        // Behind a proxy, all callers share the proxy's limit. List your proxy's addresses as Laravel's trusted proxies,
-        // and then replace $request->server('REMOTE_ADDR') with $request->ip(). Without that list, Laravel can take ip()
-        // from a header that the caller has sent. To count by user, put the user's ID in the key.
-        $key = 'api:'.$this->caller($request->server('REMOTE_ADDR'));
+        $key = 'api:'.$this->caller($this->address($request)); // to count by user, put the user's ID in the key
         try {
             // A planned failover closes the connection, so make two attempts. After a crash or a timeout, the second
             // attempt can charge the caller twice.
             [$limited, , , $retryAfter] = retry(2, fn () => $this->throttle($key));
         } catch (Exception $e) {
-            if (preg_match('/WRONGPASS|NOAUTH|NOPERM|DENIED/', $e->getMessage())) {
-                throw $e; // a rejected login is not an outage
+            if (preg_match('/WRONGPASS|NOAUTH|NOPERM|DENIED|unknown command|protocol error/', $e->getMessage())) {
+                throw $e; // a mistake in the setup is not an outage
             }
             // Alert on this error, because no limit applies meanwhile. To refuse the request instead, call abort(503)
             // after logging it.
@@ -34,6 +31,21 @@ class RateLimit
         }
 
         return $limited ? response('Too many requests', 429, ['Retry-After' => $retryAfter]) : $next($request);
+    }
+
+    private function address(Request $request): string
+    {
+        if (config('trustedproxy.proxies') !== null) {
+            return $request->ip(); // without that list, Laravel can take ip() from a header that the caller has sent
+        }
+        // Behind a proxy that is not listed, all callers would share one limit.
+        $peer = preg_replace('/^::ffff:|%.*/', '', $request->server('REMOTE_ADDR'));
+        $hops = preg_split('/[\s,]+/', $request->server('HTTP_X_FORWARDED_FOR', ''), flags: PREG_SPLIT_NO_EMPTY);
+        if ($hops && ! in_array($peer, $hops) && ! filter_var($peer, FILTER_VALIDATE_IP, FILTER_FLAG_GLOBAL_RANGE)) {
+            throw new Exception("The request came through the proxy $peer. List it in config/trustedproxy.php.");
+        }
+
+        return $peer;
     }
 
     // An IPv6 client can use any address in its /64.

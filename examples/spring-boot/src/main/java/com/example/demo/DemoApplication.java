@@ -9,7 +9,9 @@ import java.net.UnknownHostException;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
+import org.apache.catalina.util.NetMaskSet;
 import org.slf4j.LoggerFactory;
+import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 // In Spring Boot 3.5, import this class from org.springframework.boot.autoconfigure.data.redis.
@@ -82,10 +84,19 @@ class RateLimit implements HandlerInterceptor {
     static final RedisScript<List> THROTTLE =
         RedisScript.of("return redis.call('CL.THROTTLE', KEYS[1], 15, 30, 60)", List.class);
 
+    // These errors mean a mistake in the setup, which is not an outage.
+    static final String MISTAKES = "WRONGPASS|NOAUTH|NOPERM|DENIED|can't run this command|[Uu]nknown (Redis )?command"
+        + "|cluster support disabled|RedisProtocolException|NotSslRecord|[Cc]ertificat";
+
+    private final NetMaskSet internalNetworks = new NetMaskSet();
+    private final boolean ignoresProxies;
     private final StringRedisTemplate cellserver;
     private volatile DataAccessException connectError;
 
-    RateLimit(StringRedisTemplate cellserver) {
+    RateLimit(StringRedisTemplate cellserver, @Value("${server.forward-headers-strategy:none}") String strategy) {
+        internalNetworks.addAll("10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16, 100.64.0.0/10, 169.254.0.0/16, 127.0.0.0/8,"
+            + "::1, fc00::/7, fe80::/10");
+        ignoresProxies = strategy.equalsIgnoreCase("none");
         this.cellserver = cellserver;
         connect();
     }
@@ -110,17 +121,17 @@ class RateLimit implements HandlerInterceptor {
     @Override
     public boolean preHandle(HttpServletRequest request, HttpServletResponse response, Object handler)
             throws UnknownHostException {
+        String key = "api:" + caller(request); // to count by user, put the user's ID in the key
         List<?> reply;
         try {
             if (connectError instanceof DataAccessException e) {
                 throw e;
             }
-            // To count by user, put the user's ID in the key.
-            reply = cellserver.execute(THROTTLE, List.of("api:" + caller(request)));
+            reply = cellserver.execute(THROTTLE, List.of(key));
         } catch (DataAccessException e) {
             String reason = e.getMostSpecificCause().toString();
-            if (reason.matches("(?s).*(WRONGPASS|NOAUTH|NOPERM|DENIED|can't run this command).*")) {
-                throw e; // a rejected login or a missing permission is not an outage
+            if (reason.matches("(?s).*(" + MISTAKES + ").*")) {
+                throw e;
             }
             // Alert on this warning, because no limit applies meanwhile. To refuse the request instead, set the status
             // 503 and return false.
@@ -135,13 +146,18 @@ class RateLimit implements HandlerInterceptor {
         return false;
     }
 
-    // An IPv6 client can use any address in its /64.
-    private static String caller(HttpServletRequest request) throws UnknownHostException {
-        byte[] address = InetAddress.ofLiteral(request.getRemoteAddr()).getAddress(); // 4 bytes for mapped IPv4
+    private String caller(HttpServletRequest request) throws UnknownHostException {
+        InetAddress peer = InetAddress.ofLiteral(request.getRemoteAddr());
+        if (ignoresProxies && request.getHeader("X-Forwarded-For") != null && internalNetworks.contains(peer)) {
+            // All callers would share one limit.
+            throw new IllegalStateException("The request came through the proxy " + peer.getHostAddress()
+                + ". List it in server.tomcat.remoteip.internal-proxies, and set server.forward-headers-strategy=native.");
+        }
+        byte[] address = peer.getAddress(); // 4 bytes for mapped IPv4
         if (address.length == 4) {
             return InetAddress.getByAddress(address).getHostAddress();
         }
-        Arrays.fill(address, 8, 16, (byte) 0);
+        Arrays.fill(address, 8, 16, (byte) 0); // an IPv6 client can use any address in its /64
         return InetAddress.getByAddress(address).getHostAddress() + "/64";
     }
 }
