@@ -152,7 +152,7 @@ func (r *request) failPermit(i int, err error) {
 	if r.Err == nil {
 		r.Err = err
 	}
-	switch s := &r.Limits[i]; r.failureMode(s) {
+	switch s := &r.Limits[i]; r.failureMode(s, err) {
 	case FailLocal:
 		r.acquireLocally(i)
 	case FailOpen:

@@ -72,7 +72,7 @@ func TestPermitLastsUntilReleased(t *testing.T) {
 func TestPermitsAndTokensAreAllOrNothing(t *testing.T) {
 	inEachMode(t, func(t *testing.T, l *Limiter, source string) {
 		team := with(exports, func(l *Limit) { l.Key, l.Count = "team", 1 })
-		held := wantPermit(t, l, "allowed by "+source+", 0 left", logins, exports, team)
+		held := wantPermit(t, l, "allowed by "+source+", 2 left", logins, exports, team) // the places are not decisive
 		wantPermit(t, l, "over by "+source+", 0 left, retry in 1s", logins, exports, team)
 		wantLeft(t, l, logins, 2)
 		held.Release()

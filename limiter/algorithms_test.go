@@ -222,8 +222,9 @@ func TestOlderStoreDegrades(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFakeStore()
 			l, r := f.limiter(t, Config{LocalShare: 0.5})
-			f.answerAll("-Cell error: Store error: Couldn't parse as integer: " + word)
 			lim.Count = 10
+			l.Allow(t.Context(), with(lim, func(l *Limit) { l.Key = "other" }), with(daily, func(l *Limit) { l.Key = "other" }))
+			f.answerAll("-Cell error: Store error: Couldn't parse as integer: " + word)
 			if got := admitted(l, 4, lim) + admitted(l, 4, lim, daily); got != 5 {
 				t.Errorf("%s: the local share admitted %d, want 5", word, got)
 			}

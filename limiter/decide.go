@@ -104,7 +104,7 @@ func (c *mixedCall) newRequest(start time.Duration) *request {
 
 func (c *mixedCall) decide(ctx context.Context, start time.Duration) Decision {
 	r := c.newRequest(start)
-	if r.Err = c.prepare(ctx); r.Err == nil {
+	if r.Err = c.prepare(ctx); r.Err == nil && !r.decideIfUnlisted() {
 		for i := range r.Limits {
 			r.refuseIfZero(i)
 		}

@@ -30,7 +30,7 @@ type Decision struct {
 
 	// Decisive is the index in Limits of the limit to report to the caller: the refusing limit
 	// with the longest wait or, if none refuses, the one with the smallest share of its tokens
-	// left. It is -1 if the call had no limits, or only Unlimited ones.
+	// left. A Concurrency limit is decisive only if it refuses, or no other limit has figures. It is -1 if the call had no limits, or only Unlimited ones.
 	Decisive int
 
 	// Source says what decided. For a refusal it is the source of the decisive limit. For an
@@ -147,6 +147,8 @@ func (s *Status) outranks(other *Status) bool {
 		return s.refuses()
 	case s.Source.Counted() != other.Source.Counted():
 		return s.Source.Counted()
+	case (s.Algorithm == Concurrency) != (other.Algorithm == Concurrency):
+		return other.Algorithm == Concurrency // a place says nothing about the caller's quota
 	}
 	return float64(s.Remaining)*float64(other.Burst) < float64(other.Remaining)*float64(s.Burst)
 }

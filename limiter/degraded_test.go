@@ -23,7 +23,7 @@ func TestFailClosedWaitsForASlowStore(t *testing.T) {
 		r.wantHealth(t)
 
 		// Other limits open the breaker. The logins go on, and do not close it.
-		go callFor(l, 10*time.Second, ample)
+		go callFor(l, 20*time.Second, ample)
 		for range 20 {
 			permit, d := l.Acquire(t.Context(), failing(ample, FailClosed), failing(exports, FailClosed))
 			if permit.Release(); d.Source != SourceStore {
@@ -62,7 +62,7 @@ func TestPermitsPassTheBreaker(t *testing.T) {
 		"slow": func(f *fakeStore) { f.latency = 200 * time.Millisecond },
 		"failing": func(f *fakeStore) {
 			f.intercept = func(_ string, args []string) string {
-				return map[string]string{"CL.PTHROTTLE": "-MISCONF", "CL.ACQUIRE": "-MISCONF"}[args[0]]
+				return map[string]string{"CL.PTHROTTLE": "-MISCONF", "CL.PDEBIT": "-MISCONF", "CL.ACQUIRE": "-MISCONF"}[args[0]]
 			}
 		},
 	} {

@@ -35,7 +35,7 @@ func TestFailureModes(t *testing.T) {
 		"stopped": func(f *fakeStore) { f.stop(fakeAddr) },
 		"gone":    func(f *fakeStore) { f.set(func() { f.down = true; f.cutConnections() }) },
 	}
-	for _, code := range strings.Fields("LOADING READONLY CLUSTERDOWN NOREPLICAS NOAUTH NOPERM MISCONF BUSY MASTERDOWN") {
+	for _, code := range strings.Fields("LOADING READONLY CLUSTERDOWN NOREPLICAS NOAUTH MISCONF BUSY MASTERDOWN") {
 		faults[code] = func(f *fakeStore) { f.answerAll("-" + code + " text") }
 	}
 	for name, fault := range faults {

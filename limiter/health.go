@@ -27,7 +27,7 @@ func (l *Limiter) masterChanged(addr string, cause error) {
 // noteFailure is given each decision that has an error.
 func (r *remote) noteFailure(d *Decision) {
 	switch err := d.Err; {
-	case d.Source < SourceLocal, errors.Is(err, ErrUnknownPolicy):
+	case d.Source < SourceLocal, errors.Is(err, ErrUnknownPolicy), errors.Is(err, ErrMisconfigured):
 	case err != context.Canceled && err != context.DeadlineExceeded && err != ErrClosed:
 		r.log.watch.Fault(err)
 		r.failedCalls.Failed(err, r.now())

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cellserver/cellserver/limiter/internal/account"
 	"github.com/cellserver/cellserver/limiter/internal/lease"
+	"github.com/cellserver/cellserver/limiter/internal/store"
 )
 
 // leaseDivisor makes an eighth of a bucket the most that one Limiter holds.
@@ -61,7 +62,9 @@ func (l *Limiter) bucket(lim Limit, key []byte, wholeHash uint64, rule rule) lea
 			// A reply that comes too late for spending still tells what to give back.
 			asked := l.now()
 			call := l.remote.limitCommand("CL.PTAKE", key, rule, tokens)
-			call.Optional = true
+			if call.Optional = true; l.outbox.HasWaiting() {
+				call.Withhold(l.outbox.SendFirst(l.remote.lifetime, string(key), store.AsProbe, asked+l.longTimeout()))
+			}
 			answer, err := l.remote.do(l.remote.lifetime, call, asked+l.longTimeout())
 			if err == nil {
 				l.remember(wholeHash, &lim, rule, answer, 1, asked)

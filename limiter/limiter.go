@@ -22,6 +22,7 @@ import (
 	"github.com/cellserver/cellserver/limiter/internal/store"
 	"github.com/cellserver/cellserver/limiter/internal/testwatch"
 	"github.com/cellserver/cellserver/limiter/internal/turns"
+	"github.com/cellserver/cellserver/limiter/internal/undecided"
 	"github.com/cellserver/cellserver/limiter/internal/waitline"
 )
 
@@ -34,7 +35,8 @@ var (
 	// Debit or Credit.
 	ErrUnsupported = store.ErrUnsupported
 
-	// ErrLogin is wrapped by [Limiter.LoginError], and by the error of the calls that are made meanwhile.
+	// ErrLogin is wrapped by [Limiter.LoginError], and by the error of the calls that are made meanwhile, if the store
+	// has rejected the user, the password or the database.
 	ErrLogin = store.ErrLogin
 )
 
@@ -136,6 +138,7 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 		l.remote = &remote{epoch: l.epoch, log: l.log}
 		l.remote.rejected.Changed = func(name string, cause error) { l.healthChanged("policy "+name, cause) }
 		l.remote.failedCalls.Changed = func(cause error) { l.healthChanged("some calls", cause) }
+		l.remote.mistakes.Found = func(name undecided.Name, cause error) { l.log.mistake(name.Text, misconfigured(cause)) }
 		l.remote.client = store.Open(store.Options{
 			Target:          target,
 			TLSConfig:       config.TLS,
@@ -160,9 +163,9 @@ func newLimiter(config Config, dial func(addr string) (net.Conn, error)) (*Limit
 	return l, nil
 }
 
-// LoginError returns why the store has rejected the URL's user, password or database, unless that login has
-// ever worked. Such a mistake is no outage, so the Limiter refuses all calls that do not fail open. Call
-// LoginError after New to stop a program that could only refuse.
+// LoginError returns why the Limiter cannot log in, unless a login has ever worked: the store rejects the URL's user,
+// password or database, TLS does not match, or something else answers at the URL. Such a mistake is no outage, so
+// the Limiter refuses all calls that do not fail open. Call LoginError after New to stop a program that could only refuse.
 func (l *Limiter) LoginError() error {
 	if l.remote == nil {
 		return nil
@@ -202,8 +205,10 @@ func (l *Limiter) Allow(ctx context.Context, limits ...Limit) Decision {
 }
 
 func (l *Limiter) observe(ctx context.Context, d Decision, elapsed time.Duration) {
-	if d.Err != nil && l.remote != nil {
-		l.remote.noteFailure(&d)
+	if l.remote != nil {
+		if l.remote.noteDecided(&d); d.Err != nil {
+			l.remote.noteFailure(&d)
+		}
 	}
 	if o := l.config.Observer; o != nil {
 		o.ObserveDecision(ctx, d, elapsed)

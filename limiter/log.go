@@ -29,7 +29,7 @@ type logger struct {
 	queue         chan slog.Record
 	stop, stopped chan struct{}
 
-	nextInvalid, nextRejected, nextNoRoom, nextDropped, nextPlaceLost atomic.Int64 // instants before which these are not logged again
+	nextInvalid, nextRejected, nextNoRoom, nextDropped, nextPlaceLost, nextProxy atomic.Int64 // instants before which these are not logged again
 
 	toldOfTriples, toldOfLost, toldOfSchedule atomic.Bool
 }
@@ -98,6 +98,17 @@ func (l *logger) withoutURL() {
 
 func (l *logger) loginRejected(cause error) {
 	l.log(slog.LevelError, "limiter: refusing all calls that do not fail open, until the login works", "error", cause)
+}
+
+func (l *logger) mistake(name string, err error) {
+	l.log(slog.LevelError, "limiter: refusing the calls of a limit that has never worked, unless it fails open", "limit", name, "error", err)
+}
+
+func (l *logger) unlistedProxy(now time.Duration, err error) {
+	l.watch.Fault(err)
+	if due(&l.nextProxy, now) {
+		l.log(slog.LevelError, "limiter: refusing the requests of an unlisted proxy, unless their limits fail open", "error", err)
+	}
 }
 
 func (l *logger) invalid(now time.Duration, err error) {

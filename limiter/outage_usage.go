@@ -1,6 +1,7 @@
 package limiter
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -26,7 +27,7 @@ func (p *policyCall) mayBeLong() bool {
 // any. It is for a call that is allowed as a whole, and is no reservation. If the store has got the call,
 // the account waits for the late reply, so that nothing counts twice.
 func (r *request) oweUsage() (owes bool) {
-	if r.Err == nil || !r.Allowed || r.remote == nil || store.Permanent(r.Err) {
+	if r.Err == nil || !r.Allowed || r.remote == nil || store.Permanent(r.Err) || errors.Is(r.Err, ErrMisconfigured) {
 		return false
 	}
 	owe := func(a *account.Account, cost int64, to payee) {

@@ -40,8 +40,9 @@ type outageStep struct {
 	ErrorFor                      string `json:"error_for"`
 	LoginError                    string `json:"login_error"`
 	ErrorText                     string `json:"error_text"`
-	NoTickets                     bool   `json:"no_tickets"`
-	AdvanceMs                     int64  `json:"advance_ms"`
+	Nobody                        map[string]string
+	NoTickets                     bool  `json:"no_tickets"`
+	AdvanceMs                     int64 `json:"advance_ms"`
 	Check, Reserve, Charge, Reset []string
 	Settle                        json.RawMessage
 	Key                           string
@@ -233,6 +234,13 @@ func (r *outageRun) setStore(step outageStep) {
 }
 
 func (r *outageRun) answer(step outageStep, args []string) string {
+	if n := len(args); n > 3 && strings.HasSuffix(args[n-3], nobodySuffix) {
+		reply, known := step.Nobody[args[n-2]]
+		if !known {
+			return "-NOPERM User app has no permissions to run the 'cl.charge' command"
+		}
+		return respOf(r.file.Replies[reply]...)
+	}
 	command, _, _ := strings.Cut(strings.ToUpper(strings.Join(args, " ")), " AGO ")
 	if step.Error != "" && regexp.MustCompile(step.ErrorFor).MatchString(command) {
 		return "-" + step.Error

@@ -36,8 +36,8 @@ type Policy struct {
 	// it before a cost that is reported to a [Reservation] or charged afterwards. Cost must be 0.
 	Free bool
 
-	// Fallback stands in for the policy's limits if the store fails before it has told this Limiter of
-	// them, and always in a Limiter without a URL. Their Key, Cost and Free are those of the call, an
+	// Fallback stands in for the policy's limits if the store fails before it has ever answered this Limiter
+	// for the policy, and always in a Limiter without a URL. Their Key, Cost and Free are those of the call, an
 	// empty Name is "fallback", and each one's OnFailure applies. None may be Verbatim. A Concurrency
 	// limit stands in for a policy on requests in flight.
 	Fallback []Limit
@@ -49,7 +49,8 @@ type Policy struct {
 }
 
 // ErrUnknownPolicy is wrapped by the Err of a call that names a policy which the store lacks, or, except
-// in Reserve, one on requests in flight. That policy alone is then decided as if the store were down.
+// in Reserve, one on requests in flight. That policy alone is then decided as if the store were down or,
+// if the store has never decided it, as [ErrMisconfigured] says.
 var ErrUnknownPolicy = errors.New("limiter: unknown policy")
 
 // maxPolicyWord is longer than the name of any policy or plan, in bytes.
@@ -71,6 +72,10 @@ func (p *policyCall) caller() policymemory.Caller {
 	return policymemory.Caller{ID: p.Key, Policy: p.Name, Plan: p.Plan}
 }
 
+// inTriple is argument for a triple, where a slash would make it a rule. No policy or plan has a slash or a space,
+// so it stays unknown.
+func (p *Policy) inTriple() string { return strings.ReplaceAll(p.argument(), "/", " ") }
+
 // argument returns the policy and plan as a command has them.
 func (p *Policy) argument() string {
 	if p.Plan == "" {
@@ -91,7 +96,7 @@ func (p *Policy) argument() string {
 // If the store fails, Check goes on from its last reply to this Limiter for the identity and policy:
 // with the same block or exemption, or the same limits, each under the failure mode that the policy
 // file gives it. An identity without assignments gets the limits that the store last applied for this
-// Plan, so a change of Plan takes effect. If no limits are known, [Policy.Fallback] decides.
+// Plan, so a change of Plan takes effect, or else the policy's own. If no limits are known, [Policy.Fallback] decides.
 func (l *Limiter) Check(ctx context.Context, id string, policies ...Policy) Decision {
 	start := l.now()
 	if !hasSeveralCallers(id, policies) {
@@ -124,6 +129,9 @@ func hasSeveralCallers(id string, policies []Policy) bool {
 func (r *request) check(ctx context.Context) (decided bool) {
 	if len(r.policies) == 0 {
 		r.conclude()
+		return true
+	}
+	if r.decideIfUnlisted() {
 		return true
 	}
 	if r.remote == nil {

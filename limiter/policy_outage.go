@@ -8,6 +8,8 @@ import (
 
 	"github.com/cellserver/cellserver/internal/unknownpolicy"
 	"github.com/cellserver/cellserver/limiter/internal/policymemory"
+	"github.com/cellserver/cellserver/limiter/internal/store"
+	"github.com/cellserver/cellserver/limiter/internal/undecided"
 )
 
 // This file decides on policies without the store. It turns them into ordinary limits, whose failure
@@ -26,6 +28,9 @@ func (p *policyCall) failsClosed() bool {
 
 // checkWithoutStore decides on the request's rules and policies, all or nothing.
 func (r *request) checkWithoutStore() {
+	for i := 0; i < len(r.policies) && store.NoRoom(r.Err); i++ { // a full store still tells its limits
+		r.learnLimits(&r.policies[i])
+	}
 	if r.repeatBlock() || !r.addStandIns() {
 		return
 	}
@@ -78,8 +83,8 @@ func (r *request) usesFallback(p *policyCall) bool {
 	switch {
 	case len(p.Fallback) == 0, p.fallsBackOnPlaces() && !r.acquiring:
 		return false
-	case p.OnFailure == FailOpen: // a rejected login would make its Fallback refuse
-		return r.LoginError() == nil
+	case p.OnFailure == FailOpen: // a mistake would make its Fallback refuse
+		return r.mistakeIn(undecided.Name{Text: p.Name, IsPolicy: true}, r.Err) == nil
 	}
 	return r.remote == nil || p.OnFailure != FailClosed
 }

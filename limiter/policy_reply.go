@@ -13,6 +13,7 @@ import (
 	"github.com/cellserver/cellserver/limiter/internal/outbox"
 	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 	"github.com/cellserver/cellserver/limiter/internal/store"
+	"github.com/cellserver/cellserver/limiter/internal/undecided"
 )
 
 // This file sends CL.CHECK, and turns its reply and those of its kin into a Decision.
@@ -36,6 +37,7 @@ func (r *request) checkInStore(ctx context.Context) error {
 		p := &r.policies[i]
 		call.Args = append(call.Args, p.argument(), strconv.FormatInt(p.Cost, 10))
 	}
+	sendOwedFirst(ctx, r, call, r.policies[0].Key)
 	r.startCall(ctx, call)
 	integers, err := r.remote.wait(ctx, call, r.deadline(), store.PolicyIntegers)
 	if err != nil {
@@ -111,6 +113,12 @@ func (r *request) readPolicyReply(call *store.Call, integers []int64) {
 		r.remote.rejected.Accepted(p.Name, call.Triples > 1)
 		p.last.Asked = r.start
 		r.policyMemory().Remember(p.caller(), p.last)
+		if p.last.Assigned || p.Plan != "" {
+			r.learnLimits(p)
+		}
+		if checking {
+			r.remote.mistakes.Decided(undecided.Name{Text: p.Name, IsPolicy: true})
+		}
 	}
 
 	r.Source = SourceStore

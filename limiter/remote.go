@@ -32,6 +32,7 @@ type remote struct {
 
 	rejected    undecided.Policies
 	failedCalls undecided.Calls
+	mistakes    undecided.Mistakes
 
 	// lifetime ends when Close has run out of time. It bounds the waits that no caller's context does.
 	lifetime context.Context

@@ -75,6 +75,9 @@ func (r *request) run(ctx context.Context, limits []Limit) {
 // ask asks each source in turn, the cheapest first, and stops at the first that refuses. Places come
 // before tokens, since a place can always be given back exactly.
 func (r *request) ask(ctx context.Context) {
+	if r.decideIfUnlisted() {
+		return
+	}
 	for i := range r.Limits {
 		r.refuseIfZero(i)
 	}
@@ -298,14 +301,28 @@ func (r *request) refund() {
 
 func (r *request) deadline() time.Duration { return r.start + r.timeout }
 
-// startCall queues a call on which the decision depends, and fits the request's timeout to ctx.
+// startCall queues a call on which the decision depends.
 func (r *request) startCall(ctx context.Context, call *store.Call) {
 	if r.waits && len(r.policies) > 0 {
 		call.Args = append(call.Args, "NOBAN")
 	}
+	r.fit(ctx, call)
+	call.Start()
+}
+
+// fit shortens the request's timeout for ctx, and gives the call the admission that suits it.
+func (r *request) fit(ctx context.Context, call *store.Call) {
 	r.timeout = r.timeoutWithin(ctx, r.timeout)
 	if r.timeout > r.config.Timeout {
 		call.Admission = store.UnlessSilent
 	}
-	call.Start()
+}
+
+// sendOwedFirst has the store get the queued usage of a key or caller before a call that is not started yet. If
+// the store does not answer, the call fails without being sent.
+func sendOwedFirst[K string | []byte](ctx context.Context, r *request, call *store.Call, key K) {
+	if r.outbox.HasWaiting() {
+		r.fit(ctx, call)
+		call.Withhold(r.outbox.SendFirst(ctx, string(key), call.Admission, r.deadline()))
+	}
 }

@@ -73,6 +73,9 @@ func (s *step) askTriples(ctx context.Context, ttl time.Duration) error {
 		call = s.remote.triplesCommand(s.triples, "CL.RESERVE", s.ticket, millis(ttl))
 	}
 	defer call.Release()
+	for i := range s.triples {
+		sendOwedFirst(ctx, s.request, call, s.triples[i].Key)
+	}
 	s.startCall(ctx, call)
 	integers, err := s.remote.wait(ctx, call, s.deadline(), store.PolicyIntegers)
 	switch {
@@ -188,7 +191,7 @@ func (s *step) settleByTicket(costs []int64) error {
 		// The reply goes to a request of its own, for an outage to go on from.
 		r := s.newRequest(asked, 0)
 		defer r.release()
-		r.members, r.rules, r.policies = s.members, s.rules, slices.Clone(s.policies)
+		r.members, r.rules, r.policies, r.acquiring = s.members, s.rules, slices.Clone(s.policies), s.acquiring
 		r.Limits, r.items = s.Limits[:s.rules], append(r.items, s.items[:s.rules]...)
 		for i := range r.policies {
 			r.policies[i].last = r.policyMemory().Recall(r.policies[i].caller())

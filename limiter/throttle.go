@@ -102,6 +102,7 @@ func (r *request) send(ctx context.Context, index int) {
 	for i := g.first; i < len(r.items); i++ {
 		if it := &r.items[i]; it.group == index {
 			g.call.Args = keyrule.AppendArguments(g.call.Args, it.key, inUnit(it.rule), r.Limits[i].Cost)
+			sendOwedFirst(ctx, r, g.call, it.key)
 		}
 	}
 	r.startCall(ctx, g.call)
@@ -178,7 +179,7 @@ func (r *request) fail(group int, err error) {
 		if r.items[i].group != group {
 			continue
 		}
-		switch s := &r.Limits[i]; r.failureMode(s) {
+		switch s := &r.Limits[i]; r.failureMode(s, err) {
 		case FailLocal:
 			r.inLocal = append(r.inLocal, i)
 		case FailOpen:
@@ -189,17 +190,4 @@ func (r *request) fail(group int, err error) {
 			r.consider(i)
 		}
 	}
-}
-
-// failureMode returns how a limit is decided without the store. With a login that has never worked, the
-// process would count on its own for good, so only a limit that fails open allows calls.
-func (r *request) failureMode(s *Status) FailureMode {
-	err := r.LoginError()
-	if err == nil {
-		return s.OnFailure
-	}
-	if r.Err = err; s.OnFailure == FailOpen {
-		return FailOpen
-	}
-	return FailClosed
 }

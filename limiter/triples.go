@@ -5,7 +5,6 @@ import (
 	"math/bits"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/internal/rule/notation"
@@ -57,8 +56,7 @@ func (r *request) newTriples() []triple {
 	for i := range r.policies {
 		p := &r.policies[i]
 		c := p.charge(p.Cost, r.start, r.start, true)
-		// A slash would make it a rule. No policy or plan has a slash or a space, so it stays unknown.
-		triples[r.tripleAt(p.position)] = triple{Charge: c, Limit: strings.ReplaceAll(c.Policy, "/", " "), Estimate: p.Cost}
+		triples[r.tripleAt(p.position)] = triple{Charge: c, Limit: p.inTriple(), Estimate: p.Cost}
 	}
 	return triples
 }

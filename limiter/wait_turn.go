@@ -89,6 +89,7 @@ func (r *request) bookInStore(ctx context.Context, maxWait time.Duration, sent f
 	call := r.remote.limitCommand("CL.PSCHEDULE", it.key, it.rule, s.Cost)
 	defer call.Release()
 	call.Args, call.Optional = append(call.Args, millis(maxWait)), true
+	sendOwedFirst(ctx, r, call, it.key)
 	r.startCall(ctx, call)
 	sent()
 	integers, err := r.remote.wait(ctx, call, r.deadline(), 2) // refused, wait in ms or -1 for never

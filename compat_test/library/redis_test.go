@@ -13,19 +13,19 @@ import (
 	"github.com/cellserver/cellserver/limiter"
 )
 
-// wantUnsupported checks that a call gives ErrUnsupported, and is decided by each failure mode.
+// wantUnsupported checks that a call gives ErrUnsupported, and is refused unless it fails open.
 func wantUnsupported(t *testing.T, l *harness.WatchedLimiter, limits ...limiter.Limit) {
 	t.Helper()
 	for mode, source := range map[limiter.FailureMode]limiter.Source{
 		limiter.FailClosed: limiter.SourceFailClosed,
 		limiter.FailOpen:   limiter.SourceFailOpen,
-		limiter.FailLocal:  limiter.SourceLocal,
+		limiter.FailLocal:  limiter.SourceFailClosed,
 	} {
 		for i := range limits {
 			limits[i].OnFailure = mode
 		}
 		d := l.Allow(t.Context(), limits...)
-		if !errors.Is(d.Err, limiter.ErrUnsupported) || d.Source != source || d.Allowed == (mode == limiter.FailClosed) {
+		if !errors.Is(d.Err, limiter.ErrUnsupported) || d.Source != source || d.Allowed != (mode == limiter.FailOpen) {
 			t.Fatalf("want ErrUnsupported and source %v, got %s", source, harness.VerdictOf(d))
 		}
 	}

@@ -13,12 +13,17 @@ import (
 
 // ClientAddress finds the IP address of a call's client. The zero value uses the peer of the
 // connection and ignores the metadata x-forwarded-for, which any client can send.
+//
+// If TrustedProxies is nil and TrustUnixSocket false, a call that has x-forwarded-for from a private or
+// loopback peer has come through a proxy that nobody has listed. All its clients would share one limit, so a
+// limit that counts by its Key refuses it with [limiter.ErrMisconfigured], unless the limit fails open.
 type ClientAddress struct {
 	// TrustedProxies are the networks of your own proxies, each of which must append its peer to
 	// x-forwarded-for. If the call comes from one, that list is read from the right, and the first
 	// address outside these networks is the client. At an entry that is no address, or at the start
 	// of the list, the last proxy that was reached counts as the client. A range with all
 	// addresses, such as 0.0.0.0/0, is logged as an error, and applies only to the peer.
+	// An empty list that is not nil means that there is no proxy.
 	TrustedProxies []netip.Prefix
 
 	// TrustUnixSocket makes a peer without an IP address, as on a Unix socket, a trusted proxy. Otherwise
@@ -38,7 +43,8 @@ func (c ClientAddress) Addr(ctx context.Context) netip.Addr {
 
 // Key is a [KeyFunc]. It returns an IPv4 address such as "203.0.113.7", an IPv6 prefix such as
 // "2001:db8::/64", or "unknown" for all calls without an address. A client that comes through
-// NAT64, from 64:ff9b::/96, has the key of its IPv4 address.
+// NAT64, from 64:ff9b::/96, has the key of its IPv4 address. Behind a proxy that nobody has listed,
+// the key has a suffix by which the Limiter knows the mistake, also within a longer key.
 //
 // The first call without an address, and the first whose x-forwarded-for is ignored, are logged
 // in slog.Default().

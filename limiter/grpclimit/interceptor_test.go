@@ -28,7 +28,7 @@ func TestUnary(t *testing.T) {
 		conn := connect(t, newLimiter(t, limiter.Config{}), grpclimit.Config{Limits: hourly("api\n", 1)})
 		_, trailer := check(t, conn, codes.OK)
 		expectField(t, trailer, "ratelimit-policy", `"api%0A";q=1;w=3600`)
-		expectField(t, trailer, "ratelimit", `"api%0A";r=0;t=3600`)
+		expectField(t, trailer, "ratelimit", `"api%0A";r=0;t=3600;a=0;w=3600`)
 
 		st, trailer := check(t, conn, codes.ResourceExhausted)
 		if st.Message() != `rate limit "api%0A" exceeded` || len(st.Details()) != 1 {
@@ -38,7 +38,7 @@ func TestUnary(t *testing.T) {
 		if wait < time.Hour || wait > time.Hour+30*time.Second {
 			t.Errorf("RetryDelay %v, want 1h to 1h0m30s", wait)
 		}
-		expectField(t, trailer, "ratelimit", `"api%0A";r=0;t=3600`)
+		expectField(t, trailer, "ratelimit", `"api%0A";r=0;t=3600;a=0;w=3600`)
 		expectField(t, trailer, "grpc-retry-pushback-ms", strconv.FormatInt(wait.Milliseconds(), 10))
 	})
 }
@@ -133,7 +133,7 @@ func TestStreamIsChargedWhenItOpens(t *testing.T) {
 		if n != 0 || status.Code(err) != codes.ResourceExhausted {
 			t.Errorf("second stream: %d messages, %v", n, err)
 		}
-		expectField(t, trailer, "ratelimit", `"api";r=0;t=3600`)
+		expectField(t, trailer, "ratelimit", `"api";r=0;t=3600;a=0;w=3600`)
 	})
 }
 
@@ -149,7 +149,7 @@ func TestServerStreamIsChargedOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		header, _ := watch.Header()
-		expectField(t, header, "ratelimit", `"api";r=0;t=3600`)
+		expectField(t, header, "ratelimit", `"api";r=0;t=3600;a=0;w=3600`)
 	})
 }
 
@@ -167,7 +167,7 @@ func TestStreamThatFailsAtOnceIsRetried(t *testing.T) {
 		if err := stream.RecvMsg(&healthpb.HealthCheckRequest{}); status.Code(err) != codes.Unavailable {
 			t.Errorf("got %v", err)
 		}
-		expectField(t, stream.Trailer(), "ratelimit", `"api";r=2;t=720`) // after three attempts
+		expectField(t, stream.Trailer(), "ratelimit", `"api";r=2;t=720;a=2;w=720`) // after three attempts
 	})
 }
 
@@ -195,7 +195,7 @@ func TestPerMessage(t *testing.T) {
 		if n != 2 || status.Code(err) != codes.ResourceExhausted {
 			t.Errorf("second stream: %d messages, %v", n, err)
 		}
-		expectField(t, trailer, "ratelimit", `"api";r=0;t=600`)
+		expectField(t, trailer, "ratelimit", `"api";r=0;t=600;a=0;w=600`)
 		if calls.plain.Load() != 7 {
 			t.Errorf("%d decisions, want 6 allowed and 1 refused", calls.plain.Load())
 		}

@@ -70,7 +70,7 @@ func TestClientAddress(t *testing.T) {
 		peer   *peer.Peer
 		want   string
 	}{
-		{grpclimit.ClientAddress{}, tcp("10.0.0.1:1"), "10.0.0.1"},
+		{grpclimit.ClientAddress{TrustedProxies: []netip.Prefix{}}, tcp("10.0.0.1:1"), "10.0.0.1"},
 		{grpclimit.ClientAddress{IPv6Bits: 48}, tcp("[2001:db8:1:2::3]:1"), "2001:db8:1::/48"},
 		{grpclimit.ClientAddress{TrustUnixSocket: true}, unix, "203.0.113.7"},
 		{grpclimit.ClientAddress{}, tcp("[64:ff9b::198.51.100.1]:1"), "198.51.100.1"},

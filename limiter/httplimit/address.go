@@ -10,12 +10,17 @@ import (
 
 // ClientAddress finds the IP address of a request's client. The zero value uses the peer of the
 // connection and ignores X-Forwarded-For, which any client can send.
+//
+// If TrustedProxies is nil and TrustUnixSocket false, a request that has X-Forwarded-For from a private or
+// loopback peer has come through a proxy that nobody has listed. All its clients would share one limit, so a
+// limit that counts by its Key refuses it with [limiter.ErrMisconfigured], unless the limit fails open.
 type ClientAddress struct {
 	// TrustedProxies are the networks of your own proxies, each of which must append its peer to
 	// X-Forwarded-For. If the request comes from one, that header is read from the right, and the
 	// first address outside these networks is the client. At an entry that is no address, or at the
 	// start of the header, the last proxy that was reached counts as the client. A range with all
 	// addresses, such as 0.0.0.0/0, is logged as an error, and applies only to the peer.
+	// An empty list that is not nil means that there is no proxy.
 	TrustedProxies []netip.Prefix
 
 	// TrustUnixSocket makes a peer without an IP address a trusted proxy: that of a Unix socket, or a
@@ -36,7 +41,8 @@ func (c ClientAddress) Addr(r *http.Request) netip.Addr {
 
 // Key is a [KeyFunc]. It returns an IPv4 address such as "203.0.113.7", an IPv6 prefix such as
 // "2001:db8::/64", or "unknown" for all requests without an address. A client that comes through
-// NAT64, from 64:ff9b::/96, has the key of its IPv4 address.
+// NAT64, from 64:ff9b::/96, has the key of its IPv4 address. Behind a proxy that nobody has listed,
+// the key has a suffix by which the Limiter knows the mistake, also within a longer key.
 //
 // The first request without an address, and the first whose X-Forwarded-For is ignored, are logged
 // in slog.Default().

@@ -23,7 +23,7 @@ func TestPermitIsHeldForTheRequest(t *testing.T) {
 			if w := serve(h, request("Inner", "during")); shadow {
 				expect(t, w, 200, "RateLimit", "")
 			} else {
-				expect(t, w, 429, "RateLimit-Policy", `"slow";q=1;qu="concurrent-requests"`, "RateLimit", `"slow";r=0;t=1`,
+				expect(t, w, 429, "RateLimit-Policy", `"slow";q=1;qu="concurrent-requests"`, "RateLimit", `"slow";r=0;t=1;a=0;w=1`,
 					"X-RateLimit-Limit", "1", "X-RateLimit-Remaining", "0", "X-RateLimit-Reset", "")
 				if wait := w.Header().Get("Retry-After"); wait != "1" && wait != "2" {
 					t.Errorf("Retry-After %q, want 1 or 2", wait)

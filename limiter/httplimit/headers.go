@@ -16,7 +16,11 @@ const (
 	limitField     = "X-Ratelimit-Limit"
 	remainingField = "X-Ratelimit-Remaining"
 	resetField     = "X-Ratelimit-Reset"
+	retryField     = "X-Should-Retry"
 )
+
+// longestRetry is the longest wait that a client's SDK should sleep through. Some sleep for any Retry-After.
+const longestRetry = time.Minute
 
 var (
 	policyField = http.CanonicalHeaderKey(middleware.PolicyField)
@@ -26,11 +30,12 @@ var (
 // SetHeaders adds the header fields for d to h. Call it once for each decision.
 //
 //	RateLimit-Policy       for each limit, its rate: q tokens in w seconds
-//	RateLimit              for each limit, r tokens left and t seconds until there are more
+//	RateLimit              for each limit, r and a tokens left, and t and w seconds until there are more
 //	X-RateLimit-Limit      the Burst of the decisive limit
 //	X-RateLimit-Remaining  its tokens left
 //	X-RateLimit-Reset      when it has all its tokens again
 //	Retry-After            over a limit, the seconds to wait, unless the request can never pass
+//	X-Should-Retry         false, if that wait is over a minute or has no end
 //	Cache-Control          no-store, on every refusal
 //
 // With a Calendar, w is the length of the present period. For Sliding and Log, more tokens may come
@@ -45,20 +50,29 @@ var (
 // with the tightest figures. A Blocked call gets only Retry-After, if the block or ban has an end, and
 // Cache-Control.
 //
-// If h has the fields of an earlier decision, the two lists are extended, and the X-RateLimit
-// fields show the limit that is exceeded or else has the smaller share of its tokens left.
+// If h has the fields of an earlier decision, the two lists are extended without repeating a name, and
+// the X-RateLimit fields show the limit that would be decisive in one call.
 func (p Responder) SetHeaders(h http.Header, d limiter.Decision) {
 	if !d.Allowed {
 		h.Set("Cache-Control", "no-store")
+		// The request may have taken the last token of an earlier decision's limit.
+		exhausted := middleware.ExhaustedFor(h.Get(quotaField))
 		if wait := middleware.RetryAfter(d); wait > 0 {
-			// The request may have taken the last token of an earlier decision's limit.
-			wait = max(wait, middleware.ExhaustedFor(h.Get(quotaField)))
-			h.Set("Retry-After", strconv.FormatInt(wait, 10))
+			h.Set("Retry-After", strconv.FormatInt(max(wait, exhausted), 10))
+		}
+		if wait := max(d.RetryAfter, time.Duration(exhausted)*time.Second); d.OverLimit() && (d.RetryAfter == 0 || wait > longestRetry) {
+			h.Set(retryField, "false")
 		}
 	}
+	var policy, quota string
+	if len(h[policyField])+len(h[quotaField]) == 0 {
+		policy, quota = middleware.Policy(d), middleware.Quota(d)
+	} else { // a list stays on one line, because many clients and proxies read only the first
+		policy, quota = middleware.Extend(strings.Join(h[policyField], ", "), strings.Join(h[quotaField], ", "), d)
+	}
 	fields := fieldSetter{h, make([]string, 0, 5)}
-	fields.extendList(policyField, middleware.Policy(d))
-	fields.extendList(quotaField, middleware.Quota(d))
+	fields.set(policyField, policy)
+	fields.set(quotaField, quota)
 
 	if d.Blocked || d.Decisive < 0 || d.Decisive >= len(d.Limits) {
 		return
@@ -80,20 +94,13 @@ type fieldSetter struct {
 	values []string
 }
 
+// set ignores an empty value.
 func (f *fieldSetter) set(field, value string) {
-	f.values = append(f.values, value)
-	f.header[field] = slices.Clip(f.values[len(f.values)-1:])
-}
-
-// extendList keeps a list on one line, because many clients and proxies read only the first.
-func (f *fieldSetter) extendList(field, items string) {
-	if items == "" {
+	if value == "" {
 		return
 	}
-	if earlier := f.header[field]; len(earlier) > 0 {
-		items = strings.Join(earlier, ", ") + ", " + items
-	}
-	f.set(field, items)
+	f.values = append(f.values, value)
+	f.header[field] = slices.Clip(f.values[len(f.values)-1:])
 }
 
 // isTighter reports whether s has a smaller share of its tokens left than the limit shown in h, if
@@ -101,6 +108,10 @@ func (f *fieldSetter) extendList(field, items string) {
 func isTighter(s *limiter.Status, h http.Header) bool {
 	if len(h[limitField]) == 0 {
 		return true
+	}
+	// Of the limits that allow a request, only one on concurrency has no reset.
+	if showsConcurrency := len(h[resetField]) == 0; showsConcurrency != (s.Algorithm == limiter.Concurrency) {
+		return showsConcurrency
 	}
 	burst, burstErr := strconv.ParseFloat(h.Get(limitField), 64)
 	remaining, remainingErr := strconv.ParseFloat(h.Get(remainingField), 64)

@@ -46,7 +46,7 @@ func TestSeveralLimits(t *testing.T) {
 		w := serve(h, request())
 		expect(t, w, 429,
 			"RateLimit-Policy", `"day";q=100;w=86400, "burst";q=1;w=10`,
-			"RateLimit", `"day";r=98;t=86397, "burst";r=0;t=7`,
+			"RateLimit", `"day";r=98;t=86397;a=98;w=86397, "burst";r=0;t=7;a=0;w=7`,
 			"X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "0", "X-RateLimit-Reset", "17")
 		if wait := w.Header().Get("Retry-After"); wait != "7" && wait != "8" {
 			t.Errorf("Retry-After %q, want 7 or 8", wait)
@@ -105,13 +105,13 @@ func FuzzFields(f *testing.F) {
 		s := limiter.Status{Limit: lim}
 		want := 0
 		if limiter.Validate(lim) == nil {
-			s.Source, s.Remaining, s.ResetAfter, want = limiter.SourceStore, remaining, time.Duration(reset), 2
+			s.Source, s.Remaining, s.ResetAfter, want = limiter.SourceStore, remaining, time.Duration(reset), 1
 		}
 		h := http.Header{}
 		for range 2 {
 			httplimit.Responder{}.SetHeaders(h, limiter.Decision{Allowed: true, Limits: []limiter.Status{s}})
 		}
-		for field, required := range map[string]string{"RateLimit-Policy": "q", "RateLimit": "r"} {
+		for field, required := range map[string]string{"RateLimit-Policy": "q", "RateLimit": "a"} {
 			list, err := httpsfv.UnmarshalList(h.Values(field))
 			if err != nil || len(list) != want {
 				t.Fatalf("%s: %q has %d items, want %d: %v", field, h.Values(field), len(list), want, err)
@@ -126,7 +126,7 @@ func FuzzFields(f *testing.F) {
 				}
 				for _, key := range item.Params.Names() {
 					value, _ := item.Params.Get(key)
-					if n, ok := value.(int64); !ok || n < 0 || n == 0 && key != "r" {
+					if n, ok := value.(int64); !ok || n < 0 || n == 0 && key != "r" && key != "a" {
 						t.Errorf("%s: %s is %v", field, key, value)
 					}
 				}
@@ -149,7 +149,7 @@ func TestCalendarHeaders(t *testing.T) {
 			l := newLimiter(t, limiter.Config{})
 			h := wrapWith(t, l, httplimit.Config{Limits: []limiter.Limit{plan}}, hello)
 			expect(t, serve(h, request()), 200,
-				"RateLimit-Policy", `"plan";q=9;w=`+strconv.Itoa(hours*3600), "RateLimit", `"plan";r=8;t=90`,
+				"RateLimit-Policy", `"plan";q=9;w=`+strconv.Itoa(hours*3600), "RateLimit", `"plan";r=8;t=90;a=8;w=90`,
 				"X-RateLimit-Reset", strconv.FormatInt(end.Unix(), 10))
 			l.Close() // or it would sweep its table for every second of the next month
 		}
@@ -166,7 +166,7 @@ func TestSlidingAndLogHeaders(t *testing.T) {
 		time.Sleep(20*time.Second + 123456*time.Microsecond)
 		serve(h, request())
 		expect(t, serve(h, request()), 200, "RateLimit-Policy", `"s";q=4;w=60, "l";q=5;w=60`,
-			"RateLimit", `"s";r=0;t=55, "l";r=3;t=60`, "X-RateLimit-Reset", reset)
-		expect(t, serve(h, request()), 429, "RateLimit", `"s";r=0;t=70, "l";r=3;t=60`)
+			"RateLimit", `"s";r=0;t=55;a=0;w=55, "l";r=3;t=60;a=3;w=60`, "X-RateLimit-Reset", reset)
+		expect(t, serve(h, request()), 429, "RateLimit", `"s";r=0;t=70;a=0;w=70, "l";r=3;t=60;a=3;w=60`)
 	})
 }

@@ -132,15 +132,19 @@ func TestDefaultKey(t *testing.T) {
 	expect(t, from("[64:ff9b::203.0.113.1]:1"), 200)
 	expect(t, from("[64:ff9b::203.0.113.2]:1"), 200)
 	expect(t, from("203.0.113.2:1"), 429)
-	expect(t, from("@"), 200)
-	expect(t, from(""), 429)
+	expect(t, from("@"), 503)
+	for _, status := range []int{200, 429} { // without the header, all that have no address share a limit
+		r := request()
+		r.RemoteAddr = "@"
+		expect(t, serve(h, r), status)
+	}
 }
 
 func TestUnixSocket(t *testing.T) {
 	ctx := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.UnixAddr{Net: "unix"})
 	r := request("X-Forwarded-For", "203.0.113.7").WithContext(ctx)
 	for trust, want := range map[bool]string{false: "unknown", true: "203.0.113.7"} {
-		if got := (httplimit.ClientAddress{TrustUnixSocket: trust}).Key(r); got != want {
+		if got := (httplimit.ClientAddress{TrustedProxies: []netip.Prefix{}, TrustUnixSocket: trust}).Key(r); got != want {
 			t.Errorf("TrustUnixSocket %v: got %q, want %q", trust, got, want)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 type Config struct {
 	// Limits apply to every request, all or nothing. A limit with an empty Key gets the request's
 	// key. One with a Key keeps it, and so is shared by all callers. A request holds its
-	// place in a Concurrency limit until the handler returns or panics.
+	// place in a Concurrency limit until the handler returns or panics, and its WebSocket, if any, is closed.
 	Limits []limiter.Limit
 
 	// LimitsFunc returns the limits of one request, for plans and costs that vary. Empty Keys are
@@ -37,7 +37,8 @@ type Config struct {
 	// Reserve makes each Cost an estimate, as in [limiter.Limiter.Reserve], and is needed for a policy on
 	// requests in flight. The handler reports the real cost to [ReservationFromContext]. The request is
 	// settled when the handler returns or panics, also if the client has hung up. Until then its cost can
-	// grow and it keeps its places, so let the handler stop when the request's context ends.
+	// grow and it keeps its places, so let the handler stop when the request's context ends. A WebSocket
+	// that outlasts its handler is settled when the program closes it.
 	Reserve bool
 
 	// Key identifies the caller of each limit and policy that has no Key of its own, as an organisation
@@ -110,7 +111,7 @@ func (h *handler) caller(r *http.Request) string {
 	return ClientAddress{}.Key(r)
 }
 
-// ServeHTTP passes w on unwrapped, so that flushing and hijacking keep working.
+// ServeHTTP passes w on unwrapped, so that all its methods keep working, unless it must see a WebSocket close.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	call := middleware.NewCall(h.config.LimitsFunc(r), h.config.PoliciesFunc(r), h.config.MixedFunc(r),
 		func() string { return h.caller(r) })
@@ -127,7 +128,13 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer cancel()
 	}
 	outcome := call.Decide(ctx, h.limiter, h.config.Shadow, h.config.Reserve)
-	defer outcome.End()
+	if holds := outcome.Allowed && (outcome.Permit != nil || outcome.Reservation != nil); holds && r.Header.Get("Upgrade") != "" {
+		upgrade := newUpgradeWriter(w, outcome.End)
+		defer upgrade.leave()
+		w = upgrade
+	} else {
+		defer outcome.End()
+	}
 	if d := outcome.Decision; !h.config.Shadow {
 		h.config.Responder.SetHeaders(w.Header(), d)
 		if !d.Allowed {

@@ -25,13 +25,13 @@ func TestAllowsThenRefuses(t *testing.T) {
 		h := wrap(t, httplimit.Config{Limits: hourly("api", 2)}, hello)
 		in := func(seconds int64) string { return strconv.FormatInt(time.Now().Unix()+seconds, 10) }
 		expect(t, serve(h, request()), 200,
-			"RateLimit-Policy", `"api";q=2;w=3600`, "RateLimit", `"api";r=1;t=1800`,
+			"RateLimit-Policy", `"api";q=2;w=3600`, "RateLimit", `"api";r=1;t=1800;a=1;w=1800`,
 			"X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "1", "X-RateLimit-Reset", in(1800),
 			"Retry-After", "", "Cache-Control", "")
-		expect(t, serve(h, request()), 200, "RateLimit", `"api";r=0;t=1800`, "X-RateLimit-Reset", in(3600))
+		expect(t, serve(h, request()), 200, "RateLimit", `"api";r=0;t=1800;a=0;w=1800`, "X-RateLimit-Reset", in(3600))
 
 		w := serve(h, request())
-		expect(t, w, 429, "RateLimit", `"api";r=0;t=1800`, "X-RateLimit-Remaining", "0",
+		expect(t, w, 429, "RateLimit", `"api";r=0;t=1800;a=0;w=1800`, "X-RateLimit-Remaining", "0",
 			"Cache-Control", "no-store", "Content-Type", "application/problem+json")
 		wait, _ := strconv.Atoi(w.Header().Get("Retry-After"))
 		if wait < 1800 || wait > 2160 {
@@ -100,7 +100,7 @@ func TestCallThatCanNeverPass(t *testing.T) {
 	limits := hourly("api", 5)
 	limits[0].Cost = 6
 	w := serve(wrap(t, httplimit.Config{Limits: limits}, hello), request())
-	expect(t, w, 429, "Retry-After", "", "RateLimit", `"api";r=5`)
+	expect(t, w, 429, "Retry-After", "", "RateLimit", `"api";r=5;a=5`)
 }
 
 func TestEndedContext(t *testing.T) {
@@ -198,7 +198,7 @@ func TestNested(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		expect(t, serve(nest(t, hourly("a", 2), hourly("b", 10), hello), request()), 200,
 			"RateLimit-Policy", `"a";q=2;w=3600, "b";q=10;w=3600`,
-			"RateLimit", `"a";r=1;t=1800, "b";r=9;t=360`,
+			"RateLimit", `"a";r=1;t=1800;a=1;w=1800, "b";r=9;t=360;a=9;w=360`,
 			"X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "1")
 		expect(t, serve(nest(t, hourly("a", 10), hourly("b", 2), hello), request()), 200,
 			"X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "1")
@@ -209,7 +209,7 @@ func TestNested(t *testing.T) {
 		expect(t, serve(h, request()), 429, "Retry-After", "1800", "X-RateLimit-Limit", "1")
 
 		// An outer limit with tokens left does not delay the retry, whatever its name.
-		h = nest(t, hourly(`";r=0;t=999, "`, 3), []limiter.Limit{{Name: "b", Count: 1, Period: time.Second}}, hello)
+		h = nest(t, hourly(`";r=0;t=999;a=0;w=999, "`, 3), []limiter.Limit{{Name: "b", Count: 1, Period: time.Second}}, hello)
 		serve(h, request())
 		if wait := serve(h, request()).Header().Get("Retry-After"); wait != "1" && wait != "2" {
 			t.Errorf("Retry-After %q, want 1 or 2", wait)

@@ -75,7 +75,7 @@ func TestHeadersOfARuleThatCannotBeRead(t *testing.T) {
 	s := limiter.Status{Limit: lim, Source: limiter.SourceStore, Remaining: 4, ResetAfter: time.Minute}
 	w := httptest.NewRecorder()
 	httplimit.Responder{}.SetHeaders(w.Header(), limiter.Decision{Allowed: true, Limits: []limiter.Status{s}})
-	expect(t, w, 200, "RateLimit-Policy", `"api/a";q=10`, "RateLimit", `"api/a";r=4;t=60`)
+	expect(t, w, 200, "RateLimit-Policy", `"api/a";q=10`, "RateLimit", `"api/a";r=4;t=60;a=4;w=60`)
 }
 
 // A bubble's time begins on 1 January 2000.
@@ -85,7 +85,7 @@ func TestBillingDayHeaders(t *testing.T) {
 		time.Sleep(31 * day * time.Second) // this month began on 31 January, and ends on 29 February
 		plan := limiter.Limit{Name: "plan", Count: 9, Algorithm: limiter.Window, Calendar: limiter.Month, FirstDay: 31}
 		expect(t, serve(wrap(t, httplimit.Config{Limits: []limiter.Limit{plan}}, hello), request()), 200,
-			"RateLimit-Policy", `"plan";q=9;w=`+strconv.Itoa(29*day), "RateLimit", `"plan";r=8;t=`+strconv.Itoa(28*day))
+			"RateLimit-Policy", `"plan";q=9;w=`+strconv.Itoa(29*day), "RateLimit", `"plan";r=8;t=2419200;a=8;w=2419200`) // 28 days
 		plan.FirstDay = 15
 		expect(t, serve(wrap(t, httplimit.Config{Limits: []limiter.Limit{plan}}, hello), request()), 200,
 			"RateLimit-Policy", `"plan";q=9;w=`+strconv.Itoa(31*day))

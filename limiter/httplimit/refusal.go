@@ -3,12 +3,14 @@ package httplimit
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/cellserver/cellserver/internal/unlisted"
 	"github.com/cellserver/cellserver/limiter"
 	"github.com/cellserver/cellserver/limiter/internal/middleware"
 )
@@ -57,6 +59,12 @@ func (p Responder) problem(d limiter.Decision) problem {
 	}
 	if d.Blocked {
 		body.Detail = p.BlockedDetail
+	} else if !over && errors.Is(d.Err, limiter.ErrMisconfigured) {
+		// The error itself may name the store and its users.
+		body.Detail = "The rate limiter is not set up correctly. The application's log names the cause."
+		if proxy, isProxy := errors.AsType[*unlisted.Error](d.Err); isProxy {
+			body.Detail = proxy.Detail()
+		}
 	}
 	for i := range d.Limits {
 		if s := &d.Limits[i]; s.Exceeded || !over && s.Source == limiter.SourceFailClosed {

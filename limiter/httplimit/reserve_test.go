@@ -30,7 +30,7 @@ func TestReservationIsSettledHoweverTheHandlerEnds(t *testing.T) {
 				return
 			}
 			w := serve(h, request("User", "alice"))
-			expect(t, w, 429, "RateLimit", `"streams/fallback";r=0;t=1`, "X-RateLimit-Reset", "")
+			expect(t, w, 429, "RateLimit", `"streams/fallback";r=0;t=1;a=0;w=1`, "X-RateLimit-Reset", "")
 			if end == "hang-up" {
 				hangUp()
 				<-r.Context().Done()
@@ -74,7 +74,7 @@ func TestLimitForTwoCallersIsShownOnce(t *testing.T) {
 	const calls = `, "calls";q=9;w=3600`
 	expect(t, serve(h, request("User", "alice")), 200, "RateLimit-Policy", `"api/hour";q=2;w=3600`+calls, "X-RateLimit-Remaining", "1")
 	expect(t, serve(h, request("User", "bob")), 200, "RateLimit-Policy", `"api/hour";q=3;w=3600`+calls, "X-RateLimit-Remaining", "1")
-	expect(t, serve(h, request("User", "alice")), 200, "RateLimit-Policy", `"api/hour";q=2;w=3600`+calls)
+	expect(t, serve(h, request("User", "alice")), 200, "RateLimit-Policy", `"api/hour";q=3;w=3600`+calls) // of equals, the later
 	w := serve(h, request("User", "alice"))
 	if expect(t, w, 429); !strings.Contains(w.Body.String(), `["api/hour"]`) || strings.Count(w.Header().Get("RateLimit"), "api") != 1 {
 		t.Error(w.Body, w.Header())

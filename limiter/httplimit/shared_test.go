@@ -26,6 +26,11 @@ type sharedCases struct {
 		Fields []struct{ Header, Value, Key string }
 	}
 	Addresses struct {
+		Unlisted []struct {
+			Peer         string
+			ForwardedFor []string `json:"forwarded_for"`
+			Unlisted     bool
+		}
 		Cases []struct {
 			Peer, Key    string
 			Trusted      []netip.Prefix
@@ -91,6 +96,21 @@ func TestSharedAddresses(t *testing.T) {
 		address := httplimit.ClientAddress{TrustedProxies: c.Trusted, TrustUnixSocket: c.TrustUnix, IPv6Bits: c.IPv6Bits}
 		if got := address.Key(r); got != c.Key {
 			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+// The mistake must show in any key that a program builds from the address.
+func TestSharedUnlistedProxies(t *testing.T) {
+	route := func(*http.Request) string { return "/" }
+	h := wrap(t, httplimit.Config{Limits: hourly("api", 1000), Key: httplimit.Join(httplimit.Header("X-API-Key", nil), route)}, hello)
+	for _, c := range readSharedCases(t).Addresses.Unlisted {
+		r := request()
+		r.RemoteAddr, r.Header["X-Forwarded-For"] = c.Peer, c.ForwardedFor
+		setting := map[bool]string{true: "TrustUnixSocket", false: "TrustedProxies"}[c.Peer == ""]
+		w := serve(h, r)
+		if refused := w.Code == http.StatusServiceUnavailable; refused != c.Unlisted || refused && !strings.Contains(w.Body.String(), setting) {
+			t.Errorf("%+v: got %d %s", c, w.Code, w.Body)
 		}
 	}
 }

@@ -53,6 +53,32 @@ func (a Addresses) Client(local net.Addr, remote string, forwardedFor []string) 
 	return client
 }
 
+// sharedSpace is for carriers' and clouds' own networks (RFC 6598).
+var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
+
+// IsUnlistedProxy reports whether a request has come through a proxy although the program has said nothing
+// about proxies, given what Client takes. That is so if its peer is not public, and the header has entries, of
+// which none is the peer. A peer that the header names was taken from it, by a server or middleware in front.
+func (a Addresses) IsUnlistedProxy(local net.Addr, remote string, forwardedFor []string) bool {
+	if len(forwardedFor) == 0 || a.TrustedProxies != nil || a.TrustUnixSocket {
+		return false
+	}
+	peer := a.Client(local, remote, nil)
+	if peer.IsGlobalUnicast() && !peer.IsPrivate() && !sharedSpace.Contains(peer) {
+		return false
+	}
+	hasEntries := false
+	for _, line := range forwardedFor {
+		for entry := range strings.SplitSeq(line, ",") {
+			if peer.IsValid() && parseAddr(entry) == peer {
+				return false
+			}
+			hasEntries = hasEntries || strings.TrimSpace(entry) != ""
+		}
+	}
+	return hasEntries
+}
+
 // Trusts reports whether an address is that of a trusted proxy.
 func (a Addresses) Trusts(addr netip.Addr) bool { return a.trustsWithin(addr, 0) }
 

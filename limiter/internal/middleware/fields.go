@@ -1,19 +1,23 @@
 package middleware
 
 import (
+	"iter"
 	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/cellserver/cellserver/gcra"
 	"github.com/cellserver/cellserver/limiter"
 )
 
-// This file alone knows the format of the fields of draft-ietf-httpapi-ratelimit-headers-10, which
-// are lists of structured field items (RFC 9651):
+// This file alone knows the format of the fields of draft-ietf-httpapi-ratelimit-headers, which are lists
+// of structured field items (RFC 9651). Draft 12 calls a and w what draft 10 calls r and t, and both ignore
+// unknown parameters, so an item has all four:
 //
 //	RateLimit-Policy: "burst";q=10;w=1, "daily";q=1000;w=86400
-//	RateLimit: "burst";r=9;t=1, "daily";r=999;t=7200
+//	RateLimit: "burst";r=9;t=1;a=9;w=1, "daily";r=999;t=7200;a=999;w=7200
 
 // The names of the fields.
 const (
@@ -31,46 +35,57 @@ const usualFieldBytes = 256
 // Unlimited.
 func Policy(d limiter.Decision) string {
 	b := make([]byte, 0, usualFieldBytes)
-	for i := range d.Limits {
-		s := &d.Limits[i]
-		if d.Blocked || s.Unlimited || hasTighterNamesake(d, i) || !s.Source.Counted() && limiter.Validate(s.Limit) != nil {
-			continue
-		}
-		if s.Algorithm == limiter.Concurrency {
-			b = appendParameter(appendItem(b, s.Name), "q", s.Count)
-			b = append(b, `;qu="concurrent-requests"`...)
-			continue
-		}
-		// w is in whole seconds, so both figures are multiplied until the period is: 5 in 100 ms is
-		// 50 in 1 s, and 1 in 1.5 s is 2 in 3 s.
-		ms := currentPeriod(&s.Limit).Milliseconds()
-		if ms == 0 { // a policy's rule that only a later version can read
-			b = appendParameter(appendItem(b, s.Name), "q", s.Count)
-			continue
-		}
-		factor := 1000 / gcd(ms, 1000)
-		b = appendItem(b, s.Name)
-		b = appendParameter(b, "q", s.Count*factor)
-		b = appendParameter(b, "w", ms*factor/1000)
+	for s := range shown(d) {
+		b = appendPolicy(b, s)
 	}
 	return string(b)
 }
 
-// hasTighterNamesake reports whether the call has limit i for another caller too, who is shown in its
-// place. A client could not tell two items of one name apart, and keys must stay private.
-func hasTighterNamesake(d limiter.Decision, i int) bool {
-	s := &d.Limits[i]
-	for j := range d.Limits {
-		if other := &d.Limits[j]; other.Name == s.Name && other.Key != s.Key && !other.Unlimited {
-			if isTighter(other, s) || j < i && !isTighter(s, other) {
-				return true
+func appendPolicy(b []byte, s *limiter.Status) []byte {
+	b = appendItem(b, s.Name)
+	if s.Algorithm == limiter.Concurrency {
+		return append(appendParameter(b, "q", s.Count), `;qu="concurrent-requests"`...)
+	}
+	// w is in whole seconds, so both figures are multiplied until the period is: 5 in 100 ms is
+	// 50 in 1 s, and 1 in 1.5 s is 2 in 3 s.
+	ms := currentPeriod(&s.Limit).Milliseconds()
+	if ms == 0 { // a policy's rule that only a later version can read
+		return appendParameter(b, "q", s.Count)
+	}
+	factor := 1000 / gcd(ms, 1000)
+	return appendParameter(appendParameter(b, "q", s.Count*factor), "w", ms*factor/1000)
+}
+
+// shown yields the limits that the fields list. The drafts forbid two items whose names differ only in case, and
+// keys must stay private, so of several namesakes only the tightest is among them.
+func shown(d limiter.Decision) iter.Seq[*limiter.Status] {
+	return func(yield func(*limiter.Status) bool) {
+		for i := 0; i < len(d.Limits) && !d.Blocked; i++ {
+			s := &d.Limits[i]
+			if !isListable(s) || slices.ContainsFunc(d.Limits[:i], func(other limiter.Status) bool { return isNamesake(&other, s) }) {
+				continue
+			}
+			for j := i + 1; j < len(d.Limits); j++ {
+				if other := &d.Limits[j]; isNamesake(other, s) && !isTighter(s, other) {
+					s = other
+				}
+			}
+			if !yield(s) {
+				return
 			}
 		}
 	}
-	return false
 }
 
-// isTighter orders limits as the Limiter does when it picks the decisive one.
+func isListable(s *limiter.Status) bool {
+	return !s.Unlimited && (s.Source.Counted() || limiter.Validate(s.Limit) == nil)
+}
+
+func isNamesake(other, s *limiter.Status) bool {
+	return strings.EqualFold(other.Name, s.Name) && isListable(other)
+}
+
+// isTighter orders limits of one name, the most pressing first.
 func isTighter(a, b *limiter.Status) bool {
 	switch {
 	case a.Exceeded != b.Exceeded:
@@ -80,7 +95,7 @@ func isTighter(a, b *limiter.Status) bool {
 	case a.Source.Counted() != b.Source.Counted():
 		return a.Source.Counted()
 	}
-	return float64(a.Remaining)*float64(b.Burst) < float64(b.Remaining)*float64(a.Burst)
+	return a.Remaining < b.Remaining
 }
 
 // currentPeriod returns the Period of a valid limit, or the length of the present day, week, month
@@ -109,18 +124,70 @@ var longestPeriods = [...]time.Duration{
 // has all its tokens will get no more, so it has no t.
 func Quota(d limiter.Decision) string {
 	b := make([]byte, 0, usualFieldBytes)
-	for i := range d.Limits {
-		s := &d.Limits[i]
-		if d.Blocked || !s.Source.Counted() || hasTighterNamesake(d, i) {
-			continue
-		}
-		b = appendItem(b, s.Name)
-		b = appendParameter(b, "r", s.Remaining)
-		if wait := untilMoreQuota(s); wait > 0 {
-			b = appendParameter(b, "t", Seconds(wait))
-		}
+	for s := range shown(d) {
+		b = appendQuota(b, s)
 	}
 	return string(b)
+}
+
+func appendQuota(b []byte, s *limiter.Status) []byte {
+	if !s.Source.Counted() {
+		return b
+	}
+	b = appendItem(b, s.Name)
+	wait := Seconds(untilMoreQuota(s))
+	for _, names := range [...][2]string{{"r", "t"}, {"a", "w"}} {
+		if b = appendParameter(b, names[0], s.Remaining); wait > 0 {
+			b = appendParameter(b, names[1], wait)
+		}
+	}
+	return b
+}
+
+// Extend returns the values of RateLimit-Policy and RateLimit with the limits of a further decision. Where both have
+// a name, the limit that refuses stays, or else the one with fewer tokens left.
+func Extend(policy, quota string, d limiter.Decision) (string, string) {
+	policies, quotas := splitList(policy), splitList(quota)
+	for s := range shown(d) {
+		item := string(appendPolicy(nil, s))
+		hasName := func(other string) bool { return strings.EqualFold(nameOf(other), nameOf(item)) }
+		if at := slices.IndexFunc(quotas, hasName); at >= 0 && !s.Exceeded {
+			left, known := tokensLeft(quotas[at])
+			if !s.Source.Counted() || known && left < s.Remaining {
+				continue
+			}
+		}
+		policies, quotas = put(policies, item, hasName), put(quotas, string(appendQuota(nil, s)), hasName)
+	}
+	return strings.Join(policies, ", "), strings.Join(quotas, ", ")
+}
+
+var (
+	listItem = regexp.MustCompile(`(?:"(?:[^"\\]|\\.)*"|[^,"\s])(?:"(?:[^"\\]|\\.)*"|[^,"])*`)
+	itemName = regexp.MustCompile(`^(?:"(?:[^"\\]|\\.)*"|[^;]*)`)
+)
+
+func splitList(value string) []string { return listItem.FindAllString(value, -1) }
+
+// nameOf returns an item's name, which is the same as a token and as a string.
+func nameOf(item string) string { return strings.Trim(itemName.FindString(item), `"`) }
+
+func tokensLeft(item string) (tokens int64, known bool) {
+	if match := quotaItem.FindStringSubmatch(item); match != nil {
+		tokens, err := strconv.ParseInt(match[1], 10, 64)
+		return tokens, err == nil
+	}
+	return 0, false
+}
+
+// put has item replace its namesake in a list, or else appends it. An empty item changes nothing.
+func put(list []string, item string, hasName func(string) bool) []string {
+	if at := slices.IndexFunc(list, hasName); at >= 0 && item != "" {
+		list[at] = item
+	} else if item != "" {
+		list = append(list, item)
+	}
+	return list
 }
 
 // quotaItem matches the whole name too, so that text within a name is not taken for parameters.

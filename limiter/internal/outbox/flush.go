@@ -32,19 +32,36 @@ func (o *Outbox) Flush() {
 		for o.sendBatch(&o.waiting, FlushBatch) {
 		}
 		if !o.sendBatch(&o.refused, size) {
-			return
+			break
 		}
 	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.hasWaiting.Store(len(o.waiting.byKey) > 0)
 }
 
 // sendBatch tries so many debts, and reports whether any has left the queue.
 func (o *Outbox) sendBatch(q *queue, size int) (progress bool) {
-	var replies []func(time.Duration) error
-	for _, p := range o.answered(o.newProbes(q, size)) {
+	ready, _ := o.answered(o.config.Lifetime, o.newProbes(q, size), o.now()+o.config.Timeout) // the others stay
+	return o.await(q, o.send(q, ready))
+}
+
+// send starts the debts of these probes that are still in the queue, and returns what waits for their replies.
+func (o *Outbox) send(q *queue, ready []probe) (replies []func(time.Duration) error) {
+	for _, p := range ready {
 		if d := o.take(q, p.debt); d != nil {
+			keys := d.keys() // a debt that is kept again may change
 			replies = append(replies, d.send(o, p.err))
+			o.mu.Lock()
+			q.unindex(d, keys)
+			o.mu.Unlock()
 		}
 	}
+	return replies
+}
+
+// await reports whether any of the debts has left the queue for good.
+func (o *Outbox) await(q *queue, replies []func(time.Duration) error) (progress bool) {
 	deadline := o.now() + o.config.Timeout
 	for _, await := range replies {
 		err := await(deadline)
@@ -81,27 +98,29 @@ func (o *Outbox) newProbes(q *queue, size int) []probe {
 	return append(first, last...)
 }
 
-// answered sends the probes, and returns those after which waiting longer would not help.
-func (o *Outbox) answered(probes []probe) (ready []probe) {
+// answered sends the probes, and returns those after which waiting longer would not help. err is
+// the first error of the others.
+func (o *Outbox) answered(ctx context.Context, probes []probe, deadline time.Duration) (ready []probe, err error) {
 	for _, p := range probes {
 		p.call.Start()
 	}
-	deadline := o.now() + o.config.Timeout
 	for _, p := range probes {
-		_, p.err = o.wait(o.config.Lifetime, p.call, deadline)
+		_, p.err = o.wait(ctx, p.call, deadline)
 		// Only the debt itself can tell whether it needs memory. An open ticket's settlement never does.
 		if store.NoRoom(p.err) {
 			p.err = nil
 		}
 		if p.err == nil || p.call.Written() && store.Permanent(p.err) {
 			ready = append(ready, p)
+		} else if err == nil {
+			err = p.err
 		}
 		p.call.Release()
 	}
-	return ready
+	return ready, err
 }
 
-// take removes and returns what is left of a debt, or nil.
+// take removes and returns what is left of a debt, or nil. It stays in byKey until it is on its way.
 func (o *Outbox) take(q *queue, which id) (taken debt) {
 	var report func()
 	o.mu.Lock()
@@ -109,6 +128,7 @@ func (o *Outbox) take(q *queue, which id) (taken debt) {
 		var remains bool
 		if report, remains = q.prune(o, d); remains {
 			q.remove(d)
+			q.index(d)
 			taken = d
 		}
 	}

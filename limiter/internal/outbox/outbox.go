@@ -3,6 +3,7 @@ package outbox
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cellserver/cellserver/limiter/internal/store"
@@ -32,10 +33,13 @@ type Reader func(call *store.Call, integers []int64)
 // IgnoreReply is the Reader of those who need none.
 func IgnoreReply(*store.Call, []int64) {}
 
-// A debt is one thing that waits for the store: a *sum, a *Settlement or a *release. The first four
+// A debt is one thing that waits for the store: a *sum, a *Settlement or a *release. The first five
 // methods are called under the Outbox's lock.
 type debt interface {
 	id() id
+
+	// keys returns the stored keys and the callers whose usage it changes.
+	keys() []string
 
 	// prune takes off what can no longer be sent, and reports whether anything remains. If there is
 	// something to report, it returns a function that does so.
@@ -64,6 +68,8 @@ type id struct {
 type Outbox struct {
 	config Config
 	late   sync.WaitGroup // of the goroutines that wait for late replies
+
+	hasWaiting atomic.Bool // spares a decision the lock; it is false only if waiting.byKey is empty
 
 	mu       sync.Mutex
 	draining bool  // late takes no more goroutines
@@ -100,6 +106,7 @@ func (o *Outbox) keepWithin(maxBytes int, d debt, cause error) {
 	err := o.closed
 	if err == nil {
 		err = q.add(d, maxBytes, o.now())
+		o.hasWaiting.Store(len(o.waiting.byKey) > 0)
 	}
 	o.mu.Unlock()
 	if report != nil {

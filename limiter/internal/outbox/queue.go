@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -17,8 +18,9 @@ var (
 // A queue holds debts in bounded memory, and in no order. The Outbox's lock guards it.
 type queue struct {
 	debts      map[id]debt
-	bytes      int // of the sums in debts
-	repeatable int // the number of the others
+	byKey      map[string][]debt // the same debts, and those that were taken and are not on their way yet
+	bytes      int               // of the sums in debts
+	repeatable int               // the number of the others
 }
 
 // add returns an error if there is no room for d. The sums may take maxBytes.
@@ -44,8 +46,33 @@ func (q *queue) add(d debt, maxBytes int, now time.Duration) error {
 		}
 		q.debts[d.id()] = d
 		q.count(d, 1)
+		q.index(d)
 	}
 	return nil
+}
+
+func (q *queue) index(d debt) {
+	if q.byKey == nil {
+		q.byKey = map[string][]debt{}
+	}
+	for _, key := range d.keys() {
+		q.byKey[key] = append(q.byKey[key], d)
+	}
+}
+
+// unindex undoes one call of index, at which the debt had these keys.
+func (q *queue) unindex(d debt, keys []string) {
+	for _, key := range keys {
+		debts := q.byKey[key]
+		if at := slices.Index(debts, d); at >= 0 && len(debts) > 1 {
+			q.byKey[key] = slices.Delete(debts, at, at+1)
+		} else if at >= 0 {
+			delete(q.byKey, key)
+		}
+	}
+	if len(q.byKey) == 0 {
+		q.byKey = nil // a map keeps its size
+	}
 }
 
 func (q *queue) count(d debt, sign int) {
@@ -59,6 +86,7 @@ func (q *queue) count(d debt, sign int) {
 func (q *queue) remove(d debt) {
 	delete(q.debts, d.id())
 	q.count(d, -1)
+	q.unindex(d, d.keys())
 	if len(q.debts) == 0 {
 		q.debts = nil // a map keeps its size
 	}

@@ -17,13 +17,15 @@ type release struct {
 // release if that fails.
 func (o *Outbox) Release(key, holder string, ttl time.Duration) {
 	r := &release{key: key, holder: holder}
-	if len(o.answered([]probe{{call: r.probe(o)}})) == 0 {
+	if _, err := o.answered(o.config.Lifetime, []probe{{call: r.probe(o)}}, o.now()+o.config.Timeout); err != nil {
 		r.expires = o.now() + ttl
 		o.keep(r, nil)
 	}
 }
 
 func (r *release) id() id { return id{key: r.key, name: r.holder} }
+
+func (r *release) keys() []string { return nil }
 
 func (r *release) prune(o *Outbox) (func(), bool) { return nil, o.now() < r.expires }
 

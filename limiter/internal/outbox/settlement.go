@@ -160,6 +160,15 @@ func (s *Settlement) keepAsCharges(o *Outbox, unconfirmed account.Verdict) {
 
 func (s *Settlement) id() id { return id{key: s.Triples[0].Key, name: s.Ticket} }
 
+func (s *Settlement) keys() (keys []string) {
+	for _, t := range s.Triples {
+		if !slices.Contains(keys, t.Key) {
+			keys = append(keys, t.Key)
+		}
+	}
+	return keys
+}
+
 func (s *Settlement) prune(o *Outbox) (report func(), remains bool) {
 	switch {
 	case o.now() < s.SendBy:

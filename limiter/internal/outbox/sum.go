@@ -66,6 +66,8 @@ func newSum(c Charge, epoch int64, now time.Duration) *sum {
 
 func (s *sum) id() id { return id{key: s.Key, name: s.Policy, window: s.window} }
 
+func (s *sum) keys() []string { return []string{s.Key} }
+
 func (s *sum) prune(o *Outbox) (report func(), remains bool) {
 	if lost := s.expire(o.config.Epoch.UnixNano(), o.now()); lost.Tokens != 0 {
 		name, tokens := lost.Name, lost.Tokens

@@ -23,6 +23,12 @@ const (
 	// maxParsedRules is the number of sets of rules from which on the parsed ones are forgotten.
 	maxParsedRules = 1024
 
+	// freshTime is how long the rules of a plan need not be asked for again.
+	freshTime = time.Second
+
+	// maxQuestions is the number of plans from which on it is forgotten when they were asked for.
+	maxQuestions = 4096
+
 	// answerPriority is how long an answer that is not repeated keeps its precedence over newer ones.
 	answerPriority = time.Hour
 )
@@ -51,6 +57,9 @@ type Memory[R any] struct {
 	mu     sync.RWMutex
 	parsed map[string]map[string]*R // by policy, and by their text in a reply
 	sets   int                      // in parsed
+
+	questionsMu sync.Mutex
+	questions   map[uint64]time.Duration // by policy and plan: when they may next be asked for
 }
 
 // New returns a Memory whose answers take at most maxBytes.
@@ -60,6 +69,7 @@ func New[R any](maxBytes int) *Memory[R] {
 		identities: lastanswer.New[Answer[R]](maxBytes - planBytes),
 		plans:      lastanswer.New[Answer[R]](planBytes),
 		parsed:     map[string]map[string]*R{},
+		questions:  map[uint64]time.Duration{},
 	}
 }
 
@@ -72,12 +82,17 @@ func (m *Memory[R]) planHash(c Caller) uint64 {
 }
 
 // Recall returns the last answer for the identity. Unless that has assignments, its rules are those
-// that are known of the plan, which may differ from that of its last call.
+// that are known of the plan, which may differ from that of its last call. The policy's own rules stand in
+// if there are no others.
 func (m *Memory[R]) Recall(c Caller) Answer[R] {
 	last, _ := m.identities.Get(m.identityHash(c))
 	if last.Rules == nil || !last.Assigned {
 		plan, _ := m.plans.Get(m.planHash(c))
 		last.Rules = cmp.Or(plan.Rules, last.Rules)
+	}
+	if last.Rules == nil && c.Plan != "" {
+		own, _ := m.plans.Get(m.planHash(Caller{Policy: c.Policy}))
+		last.Rules = own.Rules
 	}
 	return last
 }
@@ -86,15 +101,47 @@ func (m *Memory[R]) Recall(c Caller) Answer[R] {
 // among that what no caller can bring about: a flood of bans does not push out a block.
 func (m *Memory[R]) Remember(c Caller, last Answer[R]) {
 	m.identities.Put(m.identityHash(c), last, last.rank())
-	if last.Assigned {
-		return
+	if !last.Assigned {
+		m.RememberPlan(c, last.Asked, last.Rules)
 	}
+}
+
+// RememberPlan keeps the rules that an identity without assignments has under c's policy and plan.
+func (m *Memory[R]) RememberPlan(c Caller, asked time.Duration, rules *R) {
 	// Callers may invent plans, so one that has come up before outranks a new one.
 	hash, rank := m.planHash(c), float32(0)
-	if _, known := m.plans.Get(hash); known {
+	if c.Plan == "" {
+		rank = 2
+	} else if _, known := m.plans.Get(hash); known {
 		rank = 1
 	}
-	m.plans.Put(hash, Answer[R]{Asked: last.Asked, Rules: last.Rules}, rank)
+	m.plans.Put(hash, Answer[R]{Asked: asked, Rules: rules}, rank)
+}
+
+// ClaimQuestion reports whether its caller is to ask the store for a plan's rules, because they were neither
+// told nor asked for within freshTime.
+func (m *Memory[R]) ClaimQuestion(policy, plan string, now time.Duration) bool {
+	hash := m.planHash(Caller{Policy: policy, Plan: plan})
+	if last, known := m.plans.Get(hash); known && now < last.Asked+freshTime {
+		return false
+	}
+	m.questionsMu.Lock()
+	defer m.questionsMu.Unlock()
+	if now < m.questions[hash] {
+		return false
+	}
+	if len(m.questions) >= maxQuestions {
+		clear(m.questions)
+	}
+	m.questions[hash] = now + freshTime
+	return true
+}
+
+// PostponeQuestion makes ClaimQuestion false for a plan until an instant.
+func (m *Memory[R]) PostponeQuestion(policy, plan string, until time.Duration) {
+	m.questionsMu.Lock()
+	defer m.questionsMu.Unlock()
+	m.questions[m.planHash(Caller{Policy: policy, Plan: plan})] = until
 }
 
 // EndBan lifts the identity's ban, but not a block.

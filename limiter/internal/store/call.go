@@ -62,6 +62,9 @@ type Call struct {
 	// Optional says that the caller can do without the command if the server does not know it.
 	Optional bool
 
+	// Unreported says that a master which rejects the command does not count as failing.
+	Unreported bool
+
 	// Policy says that the reply is like that of CL.CHECK, which has Limits.
 	Policy bool
 
@@ -77,6 +80,7 @@ type Call struct {
 	attempts   int  // that have failed
 	timer      *time.Timer
 	refusal    error // why the call was not queued
+	withheld   error // see Withhold
 
 	internal bool // it is about the store itself, and no caller's
 	integers []int64
@@ -118,12 +122,23 @@ func (c *Call) Release() {
 		c.Args, c.Keep, c.Admission, c.Optional = c.Args[:0], false, AsProbe, false
 		c.Policy, c.asking, c.unanswered, c.node, c.conn = false, false, false, nil, nil
 		c.Triples, c.errorReply, c.lost, c.attempts = 0, false, false, 0
+		c.Unreported, c.withheld = false, nil
 		c.client.calls.Put(c)
+	}
+}
+
+// Withhold makes a call that is not started yet fail with err, unless that is nil. It is then never sent.
+func (c *Call) Withhold(err error) {
+	if err != nil {
+		c.withheld = err
 	}
 }
 
 // Start writes the command to its master, or queues it. It does not block, and Wait must follow.
 func (c *Call) Start() {
+	if c.withheld != nil {
+		return
+	}
 	routes := c.client.routes.Load()
 	if routes.err != nil {
 		c.refusal = routes.err
@@ -166,7 +181,9 @@ func noReport(error) {}
 // If ctx ends first, the error is ctx.Err() itself. The deadline is the store's: it moves by up to
 // a second if the process is late. Wait may be called again if the call is still InFlight.
 func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
-	c.inFlight = false
+	if c.inFlight = false; c.withheld != nil {
+		return nil, c.withheld
+	}
 	if c.node == nil && c.client.awaitFirstAttempt(ctx, deadline) {
 		c.Start()
 	}
@@ -202,13 +219,13 @@ func (c *Call) Wait(ctx context.Context, deadline time.Time) ([]int64, error) {
 		if !isReply || reply.isFailure() {
 			if code := reply.code(); code == "READONLY" || code == "MASTERDOWN" {
 				c.node.demoted.Store(true)
-			} else if forbidden(err) {
-				c.node.refusals.add(c.Args[0], err)
 			}
 			c.report(err)
 			return nil, err
 		}
-		c.report(nil)
+		if c.report(nil); forbidden(err) && !c.Unreported {
+			c.node.refusals.add(c.Args[0], err)
+		}
 		if unsupported := c.unsupported(reply); unsupported != nil {
 			return nil, unsupported
 		}
@@ -282,7 +299,7 @@ func (c *Call) unsupported(reply ReplyError) (err error) {
 		c.node.refusals.add("algorithm", err) // the same command succeeds with other words
 	} else if strings.HasPrefix(string(reply), "ERR unknown command") {
 		err = fmt.Errorf("%w: %s does not know %s", ErrUnsupported, c.node.addr, c.Args[0])
-		if !c.Optional && c.Triples == 0 {
+		if !c.Optional && !c.Unreported && c.Triples == 0 {
 			c.node.refusals.add(c.Args[0], err)
 		}
 	}

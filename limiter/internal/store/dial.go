@@ -49,6 +49,7 @@ func (c *conn) open(addr string, g greeting) error {
 	s, stream, err := c.dial(addr)
 	if err != nil {
 		c.peer.noteRefusal()
+		c.client.login.noteFailure(err)
 		c.fail(err)
 		return err
 	}

@@ -37,7 +37,7 @@ func (e ReplyError) code() string {
 // rejects, redirects or has no room for this one command. Unknown codes count as failures.
 func (e ReplyError) isFailure() bool {
 	switch e.code() {
-	case "ERR", "Cell", "WRONGTYPE", "CROSSSLOT", "MOVED", "ASK", "TRYAGAIN", "OOM":
+	case "ERR", "Cell", "WRONGTYPE", "CROSSSLOT", "MOVED", "ASK", "TRYAGAIN", "OOM", "NOPERM":
 		return false
 	}
 	return true
@@ -54,7 +54,13 @@ func errorAt(addr string, err error) error { return fmt.Errorf("limiter: store %
 // While other commands succeed the breaker stays closed, so nothing else reports it.
 func Rejected(err error) bool {
 	reply, ok := errors.AsType[ReplyError](err)
-	return ok && (!reply.isFailure() || reply.code() == "NOPERM") || errors.Is(err, ErrUnsupported)
+	return ok && !reply.isFailure() || errors.Is(err, ErrUnsupported)
+}
+
+// NeedsSetup reports whether err lasts until somebody changes the setup: the server lacks the policy or the
+// command, or the user lacks a permission. Any other error may pass by itself, even a proxy's "ERR".
+func NeedsSetup(err error) bool {
+	return RejectedPolicy(err) != "" || Replied(err, "NOPERM") || errors.Is(err, ErrUnsupported)
 }
 
 // NoRoom reports whether the server has refused a command for lack of memory. The command has had no

@@ -1,14 +1,16 @@
 package store
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"regexp"
 	"strings"
 	"sync/atomic"
 )
 
-// ErrLogin is wrapped by Client.LoginError.
+// ErrLogin is wrapped by a Client.LoginError that is a reply of the server.
 var ErrLogin = errors.New("limiter: the store rejects the login in the URL")
 
 // loginRejection matches the replies to a handshake that are about its user, password or database,
@@ -24,14 +26,35 @@ type login struct {
 	rejection atomic.Pointer[error]
 }
 
-// noteFailure is given the error of each attempt to connect to a server or a Sentinel.
-func (l *login) noteFailure(err error) {
+// rejectionIn returns the mistake in the URL or the TLS settings that an error in connecting shows, or nil.
+// That takes something which the peer has sent. Silence or a closed connection may be an outage.
+func rejectionIn(err error) error {
 	reply, _ := err.(ReplyError)
 	text := strings.TrimPrefix(string(reply), "ERR ")
-	if l.worked.Load() || !loginRejection.MatchString(text) {
+	_, isPlain := errors.AsType[tls.RecordHeaderError](err)
+	_, isUnverified := errors.AsType[*tls.CertificateVerificationError](err)
+	alert, isOfSocket := errors.AsType[*net.OpError](err)
+	switch {
+	case loginRejection.MatchString(text):
+		return fmt.Errorf("%w: %s", ErrLogin, text)
+	case isPlain:
+		return fmt.Errorf("limiter: the store's port has no TLS, so use redis:// or its TLS port: %w", err)
+	case isUnverified:
+		return fmt.Errorf("limiter: the store's certificate must be for the URL's host, and from a trusted CA: %w", err)
+	case isOfSocket && alert.Op == "remote error" && alert.Err.Error() != "tls: internal error":
+		return fmt.Errorf("limiter: the store rejects the TLS settings, such as the client's certificate: %w", err)
+	case errors.Is(err, errProtocol), errors.Is(err, errUnknownMasterSet):
+		return fmt.Errorf("limiter: the URL must lead to cellserver: %w", err)
+	}
+	return nil
+}
+
+// noteFailure is given the error of each attempt to connect to a server or a Sentinel.
+func (l *login) noteFailure(err error) {
+	cause := rejectionIn(err)
+	if l.worked.Load() || cause == nil {
 		return
 	}
-	cause := fmt.Errorf("%w: %s", ErrLogin, text)
 	if l.rejection.Swap(&cause) == nil {
 		l.rejected(cause)
 	}

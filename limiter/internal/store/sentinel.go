@@ -99,6 +99,7 @@ func (s *sentinels) askAny(addrs []string) (sentinel, master string, err error) 
 		_, isReply := errors.AsType[ReplyError](err)
 		return isReply || errors.Is(err, errUnknownMasterSet)
 	})
+	c.login.noteFailure(errs[max(telling, 0)])
 	return "", "", fmt.Errorf("no Sentinel named a master: %w", translate(errs[max(telling, 0)]))
 }
 
