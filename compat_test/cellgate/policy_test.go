@@ -188,14 +188,15 @@ func TestCellgateLeavesOnlyAnUnknownPolicyToItsFailureMode(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	store, _, flags := startPolicyGate(t)
-	g := harness.StartCellgateWithEnv(t, []string{"REDIS_HEALTH_CHECK_ACTIVE_CONNECTION=true"}, append(flags, harness.LongStoreTimeout)...)
+	g := harness.StartCellgate(t, append(flags, harness.LongStoreTimeout)...)
 	store.Do(t, "CL.ASSIGN", "eve", "BLOCK")
 	grpcClient(g).wantVerdicts("--", "lax=eve", "user=eve")
 	grpcClient(g).wantVerdicts("++-", "user=ada", "lax=ada")
 	g.Logs("reason=unknown_policy policy=gone")
-	if degraded, used := g.Metric("cellgate_store_degraded"), store.Used(t, "ada api"); degraded != 1 || used != 2 || g.Health() != 200 {
-		t.Errorf("degraded is %v, %d calls are counted, and the health is %d", degraded, used, g.Health())
+	if degraded, used := g.Metric("cellgate_store_degraded"), store.Used(t, "ada api"); degraded != 3 || used != 2 {
+		t.Errorf("degraded is %v, and %d calls are counted; want 3 for the rejected policies, and 2", degraded, used)
 	}
+	wantHealthText(t, g, `(?s)"gone".*"nope".*"streams"`)
 }
 
 // The shadow bucket is spent by the first request, so the second has taken nothing there.
@@ -218,7 +219,7 @@ func TestCellgateFollowsAPlansLife(t *testing.T) {
 	wantSwitchedOff := func(id string) {
 		t.Helper()
 		h := askCheck(t, g, 429, "X-Export: "+id)
-		if h.Get("RateLimit") != `"export/all";r=0` || h.Get("X-RateLimit-Limit") != "0" || h.Get("Retry-After")+h.Get("X-RateLimit-Reset") != "" {
+		if h.Get("RateLimit") != `"export/all";r=0;a=0` || h.Get("X-RateLimit-Limit") != "0" || h.Get("Retry-After")+h.Get("X-RateLimit-Reset") != "" {
 			t.Errorf("a limit of 0 got %v", h)
 		}
 		s := client.ask("export=" + id).GetStatuses()[0]

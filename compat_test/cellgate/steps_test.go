@@ -25,7 +25,6 @@ descriptors:
   - {key: org, metadata: {cellserver: {policy: shared}}}
   - {key: user-rule, rate_limit: {rule: 5000/18250d window}}
   - {key: org-rule, rate_limit: {rule: 33000/18250d window}}
-  - {key: typo, rate_limit: {rule: 5000/18250d window}, metadata: {cellserver: {policy: nope}}}
   - {key: user-quota, rate_limit: {rule: 5000/18250d window}, quota_mode: true}
 `
 
@@ -65,14 +64,16 @@ func TestCellgateDecidesInOneCommand(t *testing.T) {
 	}
 }
 
-// Rules may name a policy before the store's file has it.
-func TestCellgateCountsBesideAnUnknownPolicy(t *testing.T) {
+func TestCellgateCountsBesideARemovedPolicy(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
-	store, client := startStepGate(t, harness.StartSingleStore, cellgatePolicyUser)
-	client.wantVerdicts("+++", "user-rule=ada", "typo=ada", "org=acme")
+	store, setPolicies := startStoreWithPolicies(t, stepPolicies+"gone all 5000/18250d window\n")
+	rules := harness.WriteGateRules(t, stepRules+"  - {key: gone, metadata: {cellserver: {policy: gone}}}\n")
+	client := grpcClient(harness.StartCellgate(t, "--rules", rules, "--store", store.URL(), harness.LongStoreTimeout))
+	setPolicies(stepPolicies)
+	client.wantVerdicts("+++", "user-rule=ada", "gone=ada", "org=acme")
 	left := client.ask("user-rule=ada").GetStatuses()[0].GetLimitRemaining()
-	if used := store[0].Used(t, "acme shared"); used != 3 || left != 4996 {
+	if used := store.Used(t, "acme shared"); used != 3 || left != 4996 {
 		t.Errorf("the organisation has used %d, and the user has %d left", used, left)
 	}
 }

@@ -227,15 +227,18 @@ func TestTLSToAnAnnouncedAddress(t *testing.T) {
 				fmt.Sprintf("sentinel monitor %s %s 1", harness.Monitored, strings.Replace(master, ":", " ", 1)))
 			url := fmt.Sprintf("rediss://localhost:%d?master_set=%s", port, harness.Monitored)
 			config := limiter.Config{URL: url, TLS: &tls.Config{RootCAs: harness.RootsOf(t, harness.Certificates{Authority: authorities})}}
-			g := harness.StartCellgateWithEnv(t, []string{"REDIS_TLS_CACERT=" + authorities},
-				"--store", url, "--rules", harness.WriteGateRules(t, failureModeRules), harness.LongStoreTimeout)
+			environment := []string{"REDIS_TLS_CACERT=" + authorities}
+			flags := []string{"--store", url, "--rules", harness.WriteGateRules(t, failureModeRules), harness.LongStoreTimeout}
 			if name == "by neither" {
 				harness.WantNoAccess(t, config, "certificate is valid for")
-				grpcClient(g).wantVerdicts("---", "closed=a")
+				g := harness.LaunchGate(t, harness.CellgateBinary(t), environment, flags...)
+				if g.Logs("certificate is valid for"); g.ExitCode() != 1 {
+					t.Errorf("got exit code %d, want 1", g.ExitCode())
+				}
 				return
 			}
 			harness.OpenLimiter(t, config).AwaitStore(t)
-			grpcClient(g).awaitStore()
+			grpcClient(harness.StartCellgateWithEnv(t, environment, flags...)).awaitStore()
 		})
 	}
 }

@@ -80,6 +80,9 @@ func TestChartTakesTheUsualValues(t *testing.T) {
 		podSpec + "volumes 1 secret":         `{"items":[{"key":"root.pem","path":"ca.crt"}],"secretName":"cellserver-tls"}`,
 		firstContainer + "env":               `{"name":"LOCAL_CACHE_SIZE_IN_BYTES","value":"10485760"}`,
 		firstContainer + "resources limits":  `{"memory":"1Gi"}`,
+		// A restart would not bring the policy that /healthcheck may miss.
+		firstContainer + "livenessProbe httpGet":   "null",
+		firstContainer + "livenessProbe tcpSocket": `{"port":"http"}`,
 	})
 	// The Job runs before the account exists.
 	c.want("Job", "cellserver-check", map[string]string{podSpec + "serviceAccountName": "null", firstContainer + "resources limits cpu": "200m"})

@@ -368,7 +368,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} gets requests that a rule can't limit: {{ $labels.reason }}"
-          why: These requests pass without their limit, or share one with other callers.
+          why: These requests are refused, pass without their limit, or share one with other callers.
           todo: Its log has the first request of each kind, and docs/operate/troubleshooting.md the remedy for each reason.
 
       - alert: CellgateRulesStale
@@ -377,5 +377,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has rejected its latest rules"
-          why: The rules are invalid, so a restart would fail. Or they leave a domain without limits, which a restart would apply.
+          why: The rules are invalid, so a restart would fail. Or they leave a domain without limits, which a restart would apply. Or they name a policy that the store lacks.
           todo: Its log says which. Fix the rules, or apply a removal that you mean with SIGHUP.

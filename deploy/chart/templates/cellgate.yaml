@@ -83,9 +83,10 @@ spec:
             - {name: http, containerPort: 8080}
             - {name: grpc, containerPort: 8081}
             - {name: metrics, containerPort: 9090}
-          # Neither probe fails while the store is down, since cellgate decides locally without it.
+          # Neither probe fails while the store is down, since cellgate decides locally without it. /healthcheck fails
+          # while the store lacks a policy, which a restart would not fix.
           livenessProbe:
-            httpGet: {path: /healthcheck, port: http}
+            tcpSocket: {port: http}
             timeoutSeconds: 3
           readinessProbe:
             httpGet: {path: /healthcheck, port: http}

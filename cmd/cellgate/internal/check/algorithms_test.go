@@ -1,6 +1,7 @@
 package check
 
 import (
+	"fmt"
 	"strconv"
 	"testing"
 	"testing/synctest"
@@ -30,7 +31,7 @@ check: {descriptors: [{entries: [{key: ip, from: address}]}]}`)
 			h := f.want(t, 429, "/check")
 			retry, _ := strconv.ParseInt(h.Get("Retry-After"), 10, 64)
 			if h.Get("RateLimit-Policy") != c.policy || retry < c.wait || retry > c.wait+c.wait/5 ||
-				h.Get("RateLimit") != `"ip";r=0;t=`+strconv.FormatInt(c.wait, 10) ||
+				h.Get("RateLimit") != fmt.Sprintf(`"ip";r=0;t=%d;a=0;w=%[1]d`, c.wait) ||
 				h.Get("X-RateLimit-Reset") != strconv.FormatInt(now.Unix()+c.wait, 10) {
 				t.Errorf("%s: got %v", c.extension, h)
 			}

@@ -10,6 +10,8 @@ import (
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/gate"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/metrics"
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
+	"github.com/cellserver/cellserver/limiter"
+	"github.com/cellserver/cellserver/limiter/httplimit"
 )
 
 const (
@@ -21,7 +23,8 @@ const (
 )
 
 // Charge serves /charge and /charge/{domain}. The request has the headers of the check that it
-// follows, and the response's cost. The answer is 204 even if that overdraws a limit.
+// follows, and the response's cost. The answer is 204 even if that overdraws a limit, and 503 if a
+// mistake in the setup has dropped the charge.
 func (h *Handler) Charge(w http.ResponseWriter, r *http.Request) {
 	req, ok := h.request(w, r, func() uint64 { return 0 }) // such a cost was charged by the check
 	if !ok {
@@ -41,6 +44,8 @@ func (h *Handler) Charge(w http.ResponseWriter, r *http.Request) {
 	case errors.Is(err, gate.ErrAge):
 		h.reportCost(r)
 		http.Error(w, err.Error(), http.StatusBadRequest)
+	case errors.Is(err, limiter.ErrMisconfigured):
+		httplimit.Responder{}.WriteRefusal(w, r, limiter.Decision{Err: err, Decisive: -1})
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	default:

@@ -2,6 +2,7 @@ package check
 
 import (
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -40,10 +41,12 @@ func ofAda(uri string, costs ...string) []string {
 	return headers
 }
 
+var afterRemaining = regexp.MustCompile(`;t=3600;a=\d+;w=3600`)
+
 // leaves requires a status from /check, and what remains of each limit.
 func (f fixture) leaves(t *testing.T, status int, want string, headers []string) {
 	t.Helper()
-	if got := strings.ReplaceAll(f.want(t, status, "/check", headers...).Get("RateLimit"), ";t=3600", ""); got != want {
+	if got := afterRemaining.ReplaceAllString(f.want(t, status, "/check", headers...).Get("RateLimit"), ""); got != want {
 		t.Errorf("%q: got %s, want %s", headers, got, want)
 	}
 }

@@ -26,6 +26,7 @@ const statusField = "X-Cellgate-Status"
 type Handler struct {
 	Gate           *gate.Gate
 	TrustedProxies []netip.Prefix
+	ProxiesListed  bool // TrustedProxies is not just the default
 	Headers        settings.ProxyHeaders
 }
 
@@ -78,11 +79,17 @@ func (h *Handler) request(w http.ResponseWriter, r *http.Request, cost func() ui
 	}
 	described := h.describe(r)
 	forwarded := h.forwarded(r, &described)
+	var unlistedProxy string
+	if h.isUnlistedProxy(r.RemoteAddr, described.hops) {
+		// The proxy's address must not stand in for the client's, or an exemption for it would lift all limits.
+		unlistedProxy, forwarded.Address = forwarded.Address.String(), netip.Addr{}
+	}
 	if path, _, _ := strings.Cut(forwarded.URI, "?"); len(path) > maxPathBytes && domain.Check.Needs["path"] {
 		http.Error(w, "the path is too long", http.StatusRequestURITooLong)
 		return req, false
 	}
 	req = Request(domain, &forwarded, cost)
+	req.UnlistedProxy = unlistedProxy
 	needs := domain.Check.Needs
 	needsAddress := needs["address"] || slices.ContainsFunc(req.Descriptors, func(d gate.Descriptor) bool { return d.LacksHeader() })
 	h.reportMissing(&described, needs, needsAddress)

@@ -43,7 +43,7 @@ func newFixture(t *testing.T, config gate.Config, flags ...string) fixture {
 	log := new(strings.Builder)
 	config.Log = slog.New(slog.NewTextHandler(log, nil))
 	g := gatetest.New(t, config, site)
-	return fixture{&Handler{Gate: g.Gate, TrustedProxies: s.TrustedProxies, Headers: s.ProxyHeaders}, g, log}
+	return fixture{&Handler{Gate: g.Gate, TrustedProxies: s.TrustedProxies, ProxiesListed: s.ProxiesListed, Headers: s.ProxyHeaders}, g, log}
 }
 
 // want sends a check from 192.0.2.1, with headers as pairs of name and value.
@@ -75,7 +75,7 @@ func TestCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, gate.Config{})
 		h := f.want(t, 200, "/check", login("203.0.113.1")...)
-		if h.Get("RateLimit") != `"per \"client\"";r=1;t=60, "login";r=0;t=3600` || h.Get("X-RateLimit-Limit") != "1" {
+		if h.Get("RateLimit") != `"per \"client\"";r=1;t=60;a=1;w=60, "login";r=0;t=3600;a=0;w=3600` || h.Get("X-RateLimit-Limit") != "1" {
 			t.Errorf("got %v", h)
 		}
 		h = f.want(t, 403, "/check/site?deny=403&other=1", login("203.0.113.1")...)
@@ -154,7 +154,7 @@ domain: site
 descriptors: [{key: path, rate_limit: {unit: hour, requests_per_unit: 2}}]
 check: {descriptors: [{entries: [{key: path, from: path}]}]}`)
 		f.want(t, 200, "/check", get("203.0.113.1", "/login")...)
-		if h := f.want(t, 200, "/check", get("203.0.113.1", "/Login/")...); h.Get("RateLimit") != `"path";r=0;t=3600` {
+		if h := f.want(t, 200, "/check", get("203.0.113.1", "/Login/")...); h.Get("RateLimit") != `"path";r=0;t=3600;a=0;w=3600` {
 			t.Errorf("got %v", h)
 		}
 		f.want(t, 429, "/check", get("203.0.113.1", "/login;a=1")...)

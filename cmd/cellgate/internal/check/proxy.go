@@ -44,6 +44,15 @@ func (h *Handler) forwarded(r *http.Request, d *description) rules.HTTPRequest {
 	}
 }
 
+// isUnlistedProxy reports whether a peer names clients although nobody has said which proxies there are.
+func (h *Handler) isUnlistedProxy(remote string, hops []string) bool {
+	if h.ProxiesListed {
+		return false
+	}
+	defaults := caller.Addresses{TrustedProxies: h.TrustedProxies}
+	return !defaults.Trusts(defaults.Client(nil, remote, nil)) && caller.Addresses{}.IsUnlistedProxy(nil, remote, hops)
+}
+
 // reportMissing reports the parts that the rules need, and that the proxy has not sent.
 func (h *Handler) reportMissing(d *description, needs map[string]bool, needsAddress bool) {
 	names := &h.Headers

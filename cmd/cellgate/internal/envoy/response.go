@@ -120,7 +120,7 @@ func (s *Service) addOwnHeaders(response *rls.RateLimitResponse, result *gate.Re
 		header.Del(standard.Key)
 	}
 	for _, name := range slices.Sorted(maps.Keys(header)) {
-		if all || name == "Retry-After" {
+		if all || name == "Retry-After" || name == "X-Should-Retry" {
 			response.ResponseHeadersToAdd = append(response.ResponseHeadersToAdd, &core.HeaderValue{Key: name, Value: header.Get(name)})
 		}
 	}

@@ -110,7 +110,7 @@ func TestQuotaHeaders(t *testing.T) {
 			Headers: settings.QuotaHeaders, LimitHeader: "L", RemainingHeader: "R", ResetHeader: "x-ratelimit-reset",
 		}
 		const standard = "L: 30\nR: 1\nx-ratelimit-reset: 30"
-		const own = "\nRatelimit: \"steady\";r=1;t=30\nRatelimit-Policy: \"steady\";q=30;w=900\nX-Ratelimit-Limit: 2\nX-Ratelimit-Remaining: 1"
+		const own = "\nRatelimit: \"steady\";r=1;t=30;a=1;w=30\nRatelimit-Policy: \"steady\";q=30;w=900\nX-Ratelimit-Limit: 2\nX-Ratelimit-Remaining: 1"
 		if got := headersOf(newService(t, gate.Config{}, answers).ask(t, of("bucket"))); got != standard+own {
 			t.Errorf("got\n%s", got)
 		}
@@ -122,6 +122,17 @@ func TestQuotaHeaders(t *testing.T) {
 			t.Errorf("got %v", refused)
 		}
 	})
+}
+
+func TestALongWaitTellsClientsNotToRetry(t *testing.T) {
+	for _, headers := range []settings.Headers{settings.RetryAfter, settings.QuotaHeaders} {
+		s := newService(t, gate.Config{}, settings.Answers{Headers: headers})
+		s.Gate.SetRules(gatetest.New(t, gate.Config{}, "domain: shop\ndescriptors: [{key: user, rate_limit: {rule: 1/1000d}}]").Rules())
+		s.ask(t, of("user"))
+		if got := headersOf(s.ask(t, of("user"))); !strings.Contains(got, "X-Should-Retry: false") {
+			t.Errorf("with --headers %s, got\n%s\nwant X-Should-Retry", headers, got)
+		}
+	}
 }
 
 func TestDynamicMetadata(t *testing.T) {

@@ -1,7 +1,6 @@
 package gate
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -23,7 +22,7 @@ type batch struct {
 
 	counters []counter
 	taken    []takenCall
-	err      error // the store's first failure
+	err      error // the store's gravest failure
 }
 
 // A takenCall is a call of the Limiter that has passed.
@@ -119,7 +118,7 @@ func (b *batch) decide(l *limiter.Limiter, counters []counter, onlyRead bool, un
 		var buffer [4]limiter.Limit
 		d = l.Allow(b.ctx, appendLimits(buffer[:0], counters, onlyRead)...)
 	}
-	b.err = cmp.Or(b.err, d.Err)
+	b.err = graver(b.err, d.Err)
 	statuses := d.Limits
 	for i := range counters {
 		if c := &counters[i]; c.isPolicy() {
@@ -148,7 +147,7 @@ func (b *batch) giveBack() {
 		if call.undo == nil {
 			continue
 		}
-		b.err = cmp.Or(b.err, (*call.undo)())
+		b.err = graver(b.err, (*call.undo)())
 		for _, c := range call.counters {
 			uses := c.uses
 			if c.isPolicy() {
@@ -181,7 +180,7 @@ func (b *batch) transfer(l *limiter.Limiter, charge Charge) {
 	}
 	for counters := range slices.Chunk(slices.DeleteFunc(slices.Clone(b.counters), counter.isPolicy), engine.MaxLimits) {
 		d := send(b.ctx, appendLimits(nil, counters, false)...)
-		b.err = cmp.Or(b.err, d.Err)
+		b.err = graver(b.err, d.Err)
 		for i := range counters {
 			if s := &d.Limits[i]; charge == Credit {
 				counters[i].recordAfterCredit(s)
@@ -193,7 +192,7 @@ func (b *batch) transfer(l *limiter.Limiter, charge Charge) {
 	policies.Wait()
 	for _, c := range b.counters {
 		if c.isPolicy() {
-			b.err = cmp.Or(b.err, c.named.err)
+			b.err = graver(b.err, c.named.err)
 		}
 	}
 }

@@ -2,10 +2,13 @@ package gate
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/cellserver/cellserver/cmd/cellgate/internal/rules"
+	"github.com/cellserver/cellserver/internal/unlisted"
+	"github.com/cellserver/cellserver/limiter"
 )
 
 // ErrAge is the error of a charge with an age that one of its rules cannot apply.
@@ -20,6 +23,9 @@ type CheckRequest struct {
 	// client can bring them about, so they limit but lift nothing: they replace no rule, and are not in
 	// quota mode.
 	Possible int
+
+	// UnlistedProxy is the peer's address if that is a proxy which nobody has listed. The client's is then unknown.
+	UnlistedProxy string
 }
 
 // Plan is like the function of that name.
@@ -64,7 +70,8 @@ func (c *CheckRequest) ChargesResponse() bool {
 
 // ChargeResponse charges hits to the descriptors whose cost is known only afterwards. The others are
 // there for the rules that they replace. It is no decision, so only the metrics of hits count it. Unless
-// age is 0, the hits arose so long ago. Its errors are ErrAge and those of Decide.
+// age is 0, the hits arose so long ago. Its errors are ErrAge, those of Decide, and a
+// limiter.ErrMisconfigured if a mistake in the setup has dropped the charge.
 func (g *Gate) ChargeResponse(check *CheckRequest, hits uint64, age time.Duration) error {
 	for i := range check.Descriptors {
 		check.Descriptors[i].Hits = hits
@@ -83,8 +90,11 @@ func (g *Gate) ChargeResponse(check *CheckRequest, hits uint64, age time.Duratio
 			return ErrAge
 		}
 	}
+	if check.countsByProxy(result.Statuses) {
+		return fmt.Errorf("%w: %w", limiter.ErrMisconfigured, &unlisted.Error{Peer: check.UnlistedProxy, Setting: proxySetting})
+	}
 	g.apply(check, &result)
-	return nil
+	return result.mistake
 }
 
 // keepTightest has headers and metrics show a rule once, although the possible descriptors of a

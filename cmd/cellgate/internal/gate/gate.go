@@ -92,8 +92,16 @@ func (g *Gate) plan(check *CheckRequest) (Result, error) {
 
 // apply charges what was planned, and counts the hits in the metrics.
 func (g *Gate) apply(check *CheckRequest, r *Result) {
-	if g.charge(r, check.Deadline) != nil {
+	isUnlisted := check.countsByProxy(r.Statuses)
+	if isUnlisted {
+		markUnlisted(r.Statuses, check.UnlistedProxy)
+	}
+	err := g.charge(r, check.Deadline)
+	if err != nil && !isUnlisted {
 		g.config.Metrics.StoreErrors.Inc()
+	}
+	if errors.Is(err, limiter.ErrMisconfigured) {
+		r.mistake = err
 	}
 	r.keepTightest(check.Possible)
 	r.setWindowEnds(time.Now())
@@ -147,12 +155,20 @@ func (g *Gate) charge(r *Result, deadline time.Time) error {
 	}
 	for i := range byCharge {
 		g.reportUnknownPolicies(&byCharge[i])
-		err = cmp.Or(err, byCharge[i].err)
+		err = graver(err, byCharge[i].err)
 	}
 	for i := range apart {
-		err = cmp.Or(err, apart[i].err)
+		err = graver(err, apart[i].err)
 	}
 	return err
+}
+
+// graver returns the first of two failures, unless the second is a mistake in the setup.
+func graver(first, second error) error {
+	if errors.Is(second, limiter.ErrMisconfigured) {
+		return second
+	}
+	return cmp.Or(first, second)
 }
 
 // takeEach charges batches at the same time, so that they share a round trip and a timeout. Those
@@ -192,7 +208,7 @@ func countBeyondLimits(ctx context.Context, l *limiter.Limiter, apart []batch) (
 		return c.limit.Algorithm != limiter.Window || c.limit.Lease || c.limit.Cost == 0
 	})
 	for counters := range slices.Chunk(windows, engine.MaxLimits) {
-		err = cmp.Or(err, l.Debit(ctx, appendLimits(nil, counters, false)...).Err)
+		err = graver(err, l.Debit(ctx, appendLimits(nil, counters, false)...).Err)
 	}
 	return err
 }

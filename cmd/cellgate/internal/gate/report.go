@@ -21,10 +21,10 @@ var reports = [...]struct {
 }{
 	metrics.UnknownDomain:  {"there are no rules for a request's domain", "domain", maxSubjects},
 	metrics.MissingHeader:  {"a check lacks a header that the rules need; see --proxy-headers", "header", maxSubjects},
-	metrics.UntrustedProxy: {"ignoring the client's address from a peer outside --trusted-proxies: its clients count as one", "peer", 1},
+	metrics.UntrustedProxy: {"ignoring the client's address from a peer outside --trusted-proxies, so its clients cannot be told apart; list it, or give none if it is no proxy", "peer", 1},
 	metrics.ClientIsProxy:  {"a check's client is on loopback or in --trusted-proxies; if it is a proxy, its clients count as one", "client", 1},
 	metrics.BadCost:        {"the proxy has sent no number in " + rules.CostHeader + ", or an age that cannot apply, so /check charges 1 and /charge nothing", "cost", maxSubjects},
-	metrics.UnknownPolicy:  {"a rule names a policy that the store lacks, or one on requests in flight, so it decides as in an outage", "policy", maxSubjects},
+	metrics.UnknownPolicy:  {"a rule names a policy that the store lacks, or one on requests in flight", "policy", maxSubjects},
 }
 
 // logged has the subjects that are in the log, by reason.

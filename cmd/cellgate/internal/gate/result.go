@@ -21,7 +21,8 @@ type Result struct {
 	Verdict  Verdict
 	Statuses []Status // one for each descriptor
 
-	shadow bool // the global shadow mode is on
+	shadow  bool  // the global shadow mode is on
+	mistake error // in the setup, if one has kept a rule from being counted
 }
 
 // Refuses reports whether the use is over its limit or has failed closed.
@@ -140,7 +141,7 @@ func (r *Result) Decision() limiter.Decision {
 		blocked := limiter.Status{Limit: u.Limit.Limit, Source: u.Source, Exceeded: true, RetryAfter: u.RetryAfter}
 		return limiter.Decision{Blocked: true, RetryAfter: u.RetryAfter, Limits: []limiter.Status{blocked}}
 	}
-	d := limiter.Decision{Allowed: r.Verdict == Allowed, Decisive: -1}
+	d := limiter.Decision{Allowed: r.Verdict == Allowed, Decisive: -1, Err: r.mistake}
 	var decisive *Use
 	quota := r.loosestQuota()
 	for i := range r.Statuses {

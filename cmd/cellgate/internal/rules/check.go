@@ -175,7 +175,7 @@ func (s entrySource) hasSpellings() bool {
 func (s *entrySource) valueOf(req *request) (string, Origin) {
 	switch {
 	case s.from == "address":
-		return s.addressOf(req.Address), Derived
+		return s.addressOf(req.Address), Address
 	case s.from != "":
 		return req.read(s.part).decoded[0], Derived
 	case s.header == "":

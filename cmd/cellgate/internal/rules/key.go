@@ -53,6 +53,18 @@ func AppendKey(b []byte, domain string, entries []Entry, rule *Rule, lim *Limit)
 	return append(append(b, '}'), lim.suffix...)
 }
 
+// CountsByAddress reports whether the client's address chooses the counter, for a descriptor that meets the rule.
+func (r *Rule) CountsByAddress(origins []Origin) bool {
+	for i, origin := range origins {
+		level := r.levels[i]
+		isInKey := !level.shared && (r.countBy == nil || slices.Contains(r.countBy, level.key))
+		if isInKey && (origin == Address || origin == Missing) {
+			return true
+		}
+	}
+	return false
+}
+
 // appendText encodes a text that ends at a comma or at the byte end.
 func appendText(b []byte, text string, end byte) []byte {
 	if len(text) > maxPlainBytes {

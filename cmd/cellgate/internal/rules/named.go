@@ -37,6 +37,17 @@ func (r *Rule) Call(sent, stored []Entry, origins []Origin) (id string, policy l
 	return id, policy
 }
 
+// Policies returns the policies that the rules name, each with its plans. The empty plan is the policy itself.
+func (s *Set) Policies() map[string][]string {
+	policies := map[string][]string{}
+	for rule := range s.Rules() {
+		if p := rule.Named; p != nil && !slices.Contains(policies[p.name], p.plan) {
+			policies[p.name] = append(policies[p.name], p.plan)
+		}
+	}
+	return policies
+}
+
 // IdentityKey returns the key of the entry that holds the identity, for a rule that names a policy.
 func (r *Rule) IdentityKey() string { return r.countBy[0] }
 

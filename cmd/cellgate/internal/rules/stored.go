@@ -15,7 +15,8 @@ type Origin uint8
 const (
 	Sent    Origin = iota // from a credential header or from Envoy: it may be a credential or an IPv6 address
 	Plain                 // from another header: it may be an IPv6 address
-	Derived               // from the request's address, path, method or host, or a fixed value: it may be hashed
+	Derived               // from the request's path, method or host, or a fixed value: it may be hashed
+	Address               // the client's address, which is stored like a Derived value
 	Default               // it stands in for an absent header, and is stored as it is
 	Missing               // the header is absent and has no default, so the value is the client's address
 )
@@ -25,7 +26,7 @@ func (h hashedKeys) stored(e Entry, origin Origin, isNamed bool) string {
 	if e.Value == "" || origin == Default || origin == Missing {
 		return e.Value
 	}
-	if origin != Derived && !isNamed {
+	if origin != Derived && origin != Address && !isNamed {
 		e.Value = networkOf(e.Value)
 	}
 	if h.hashes(e, origin) {

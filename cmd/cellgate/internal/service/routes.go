@@ -10,7 +10,7 @@ import (
 )
 
 func (s *service) routes(protocol *envoy.Service) http.Handler {
-	checks := &check.Handler{Gate: s.gate, TrustedProxies: s.TrustedProxies, Headers: s.ProxyHeaders}
+	checks := &check.Handler{Gate: s.gate, TrustedProxies: s.TrustedProxies, ProxiesListed: s.ProxiesListed, Headers: s.ProxyHeaders}
 	routes := http.NewServeMux()
 	routes.Handle("/json", protocol)
 	routes.Handle("/healthcheck", s.health)

@@ -2,10 +2,8 @@ package service
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"os"
-	"strings"
 	"sync"
 	"time"
 
@@ -25,7 +23,8 @@ type service struct {
 	metrics *metrics.Metrics
 	health  *health
 	gate    *gate.Gate
-	inUse   *rules.Set // only for the goroutine that loads rules
+	limiter *limiter.Limiter
+	loaded  loaded
 }
 
 // Run serves until ctx ends, and then drains: health checks fail, requests are still accepted for
@@ -46,7 +45,8 @@ func Run(ctx context.Context, config *settings.Settings, log *slog.Logger, reloa
 		return err
 	}
 	defer l.Close()
-	if err := s.checkStore(l); err != nil {
+	s.limiter = l
+	if err := s.storeMistake(0); err != nil {
 		return err
 	}
 	var refusals *gate.RefusalLog
@@ -60,7 +60,8 @@ func Run(ctx context.Context, config *settings.Settings, log *slog.Logger, reloa
 	defer background.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	background.Go(func() { s.probeFailedMasters(ctx, l) })
+	background.Go(func() { s.probeFailedMasters(ctx) })
+	background.Go(func() { s.recheckPolicies(ctx) })
 	if err := s.followRules(ctx, &background, reload); err != nil || ctx.Err() != nil {
 		return err
 	}
@@ -105,6 +106,7 @@ func (s *service) followRules(ctx context.Context, background *sync.WaitGroup, r
 	background.Go(func() {
 		xds.Subscribe(ctx, *s.Rules.XDS, s.log, func(files []*rules.File, err error) error {
 			// A control plane sends whole resources, and only it can confirm that it means a removal.
+			// Rules that are held back are acknowledged. Otherwise it would not send the old ones again to undo them.
 			if err = s.reload(files, err, mayRemove); err == nil {
 				loaded()
 			}
@@ -137,51 +139,4 @@ func Compile(files []*rules.File, config *settings.Settings) (*rules.Set, error)
 	}
 	set.UseFailureMode(config.Store.OnFailure)
 	return set, nil
-}
-
-// load applies the result of reading rules, unless it is an error or they do not compile. Without mayRemove,
-// it also rejects rules that would leave a domain without limits, as a file that is cut off does.
-func (s *service) load(files []*rules.File, err error, mayRemove bool) error {
-	if err != nil {
-		return err
-	}
-	set, err := Compile(files, s.Settings)
-	if err != nil {
-		return err
-	}
-	for rule := range set.Rules() {
-		if rule.Named != nil && s.Store.URL == "" {
-			return fmt.Errorf("%s: the rule names a policy, which only a store has; give --store", rule.Position)
-		}
-	}
-	if !mayRemove {
-		if removals := s.inUse.Removals(set); removals != nil {
-			return fmt.Errorf("they would remove %s. If that is a mistake, fix the files before the next restart, which would apply them. "+
-				"To apply them now, send SIGHUP to each cellgate", strings.Join(removals, ", "))
-		}
-	}
-	for _, warning := range set.Warnings {
-		s.log.Warn("check the rules", "warning", warning)
-	}
-	domains := set.Domains()
-	if len(domains) == 0 {
-		s.log.Warn("there are no rules, so every request passes")
-	}
-	s.inUse = set
-	s.gate.SetRules(set)
-	s.health.setHasRules(len(domains) > 0)
-	s.metrics.Loaded(set)
-	s.log.Info("loaded the rules", "domains", len(domains))
-	return nil
-}
-
-// reload is load for a running service, which reports faults and goes on.
-func (s *service) reload(files []*rules.File, err error, mayRemove bool) error {
-	if err = s.load(files, err, mayRemove); err != nil {
-		for fault := range strings.SplitSeq(err.Error(), "\n") {
-			s.log.Error("rejected the new rules; the old ones stay", "error", fault)
-		}
-		s.metrics.Rejected()
-	}
-	return err
 }

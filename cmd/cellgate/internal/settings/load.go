@@ -38,6 +38,7 @@ func Load(args, environ []string) (*Settings, error) {
 		Answers:        in.answers(),
 		Metrics:        in.metrics(),
 		TrustedProxies: in.trustedProxies(),
+		ProxiesListed:  in.hasFlag("trusted-proxies") || in.variable("CELLGATE_TRUSTED_PROXIES").isSet(),
 		ProxyHeaders:   in.proxyHeaders(),
 
 		HealthNeedsRules: in.enabled("HEALTHY_WITH_AT_LEAST_ONE_CONFIG_LOADED"),

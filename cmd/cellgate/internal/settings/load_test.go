@@ -92,16 +92,19 @@ func TestLoad(t *testing.T) {
 		"GRPC_HOST=a --host :: --port 1 --grpc-port=2 -debug-host [::1] --debug-port 9 --debug-port 0": func(s *Settings) {
 			s.Listen.HTTP, s.Listen.GRPC, s.Listen.Debug = "[::]:1", "[::]:2", "[::1]:0"
 		},
-		"HOST=0.0.0.0":              func(s *Settings) { s.Listen.HTTP = "0.0.0.0:8080" },
-		"GRPC_UDS=/s":               func(s *Settings) { s.Listen.GRPCNetwork, s.Listen.GRPC = "unix", "/s" },
-		"GRPC_UDS=/s --grpc-port 1": func(s *Settings) { s.Listen.GRPC = "127.0.0.1:1" },
-		"LOG_LEVEL=WARNING":         func(s *Settings) { s.LogLevel = slog.LevelWarn },
-		"LOG_FORMAT=JSON":           func(s *Settings) { s.LogJSON = true },
-		"USE_PROMETHEUS=1":          func(s *Settings) { s.Metrics.Addr = "127.0.0.1:9090" },
-		"--trusted-proxies none":    func(s *Settings) { s.TrustedProxies = nil },
+		"HOST=0.0.0.0":                                   func(s *Settings) { s.Listen.HTTP = "0.0.0.0:8080" },
+		"GRPC_UDS=/s":                                    func(s *Settings) { s.Listen.GRPCNetwork, s.Listen.GRPC = "unix", "/s" },
+		"GRPC_UDS=/s --grpc-port 1":                      func(s *Settings) { s.Listen.GRPC = "127.0.0.1:1" },
+		"LOG_LEVEL=WARNING":                              func(s *Settings) { s.LogLevel = slog.LevelWarn },
+		"LOG_FORMAT=JSON":                                func(s *Settings) { s.LogJSON = true },
+		"USE_PROMETHEUS=1":                               func(s *Settings) { s.Metrics.Addr = "127.0.0.1:9090" },
+		"--trusted-proxies none":                         func(s *Settings) { s.TrustedProxies, s.ProxiesListed = nil, true },
+		"CELLGATE_TRUSTED_PROXIES=127.0.0.0/8,::1":       func(s *Settings) { s.ProxiesListed = true },
+		"CELLGATE_TRUSTED_PROXIES=":                      func(*Settings) {},
 		"LOG_LEVEL=x --log-level trace --drain-delay 3s": func(s *Settings) { s.LogLevel, s.DrainDelay = slog.LevelDebug, 3*time.Second },
 		"--trusted-proxies 10.1.2.3/8,192.0.2.1,::ffff:172.16.0.0/108,fd00::1": func(s *Settings) {
 			s.TrustedProxies = prefixes("10.0.0.0/8", "192.0.2.1/32", "172.16.0.0/12", "fd00::1/128")
+			s.ProxiesListed = true
 		},
 		"--store-timeout 1s --local-share 0.25 --key-prefix p --deny-cache": func(s *Settings) {
 			s.Store = Store{Timeout: time.Second, LocalShare: 0.25, KeyPrefix: "p", DenyCache: true}

@@ -19,6 +19,7 @@ type Settings struct {
 
 	// TrustedProxies may name a request's client to /check in ProxyHeaders.Address.
 	TrustedProxies []netip.Prefix
+	ProxiesListed  bool // TrustedProxies is not just the default
 	ProxyHeaders   ProxyHeaders
 
 	// HealthNeedsRules reports unhealthy while no domain is loaded, and HealthNeedsStore while a
@@ -132,8 +133,8 @@ type Headers string
 // The choices of Headers.
 const (
 	NoHeaders    Headers = "none"
-	RetryAfter   Headers = "retry-after"
-	QuotaHeaders Headers = "quota" // Retry-After, X-RateLimit-* and the IETF fields
+	RetryAfter   Headers = "retry-after" // with X-Should-Retry
+	QuotaHeaders Headers = "quota"       // those, X-RateLimit-* and the IETF fields
 )
 
 // Metrics configures Prometheus metrics, which the debug port always serves.

@@ -107,9 +107,16 @@ func (in *input) clientTLS(cert, key value) *tls.Config {
 	return config
 }
 
-// verifyServerBy replaces the verification of crypto/tls, whose authorities are fixed.
+// verifyServerBy replaces the verification of crypto/tls, whose authorities are fixed. A failure has the type that
+// crypto/tls would give it, by which the Limiter tells it from an outage.
 func verifyServerBy(config *tls.Config, check func(tls.ConnectionState) error) {
-	config.InsecureSkipVerify, config.VerifyConnection = true, check
+	config.InsecureSkipVerify = true
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		if err := check(state); err != nil {
+			return &tls.CertificateVerificationError{UnverifiedCertificates: state.PeerCertificates, Err: err}
+		}
+		return nil
+	}
 }
 
 // verify checks the peer's chain and, unless name is empty, that it is valid for that name.
