@@ -52,13 +52,16 @@ func TestGoStartPageCountsByUser(t *testing.T) {
 	testenv.SkipUnlessAll(t)
 	t.Parallel()
 	key := harness.CodeBlocks(t, "start/go.md", "Count by user or API key", 1)[0]
-	program := strings.NewReplacer("}},\n", "}},\n"+key, `"net/http"`, `"net/http"; "net/netip"`).
-		Replace(harness.CodeBlocks(t, "start/go.md", "Limit requests", 1)[0])
-	for proxies, client := range map[string]string{"10.0.5.0/24": "127.0.0.1", "127.0.0.1/32": "203.0.113.7"} {
-		t.Run(client, func(t *testing.T) {
+	program := strings.Replace(harness.CodeBlocks(t, "start/go.md", "Limit requests", 1)[0], "}},\n", "}},\n"+key, 1)
+	setting := regexp.MustCompile(`httplimit\.ClientAddress\{.+\}`).FindString(harness.DocSection(t, "reference/libraries.md", "Behind a proxy"))
+	listed := strings.NewReplacer(`"net/http"`, `"net/http"; "net/netip"`,
+		"httplimit.ClientAddress{}", strings.Replace(setting, "10.0.5.0/24", "127.0.0.1/32", 1)).Replace(program)
+	user := "rl:{user:42}:api:100/100h"
+	for program, want := range map[string][]string{program: {user}, listed: {"rl:{203.0.113.7}:api:100/100h", user}} {
+		t.Run(want[0], func(t *testing.T) {
 			server, address := harness.Start(t, "--save", ""), testenv.Address(testenv.FreePort(t))
 			startGoProgram(t, strings.NewReplacer(
-				`127.0.0.1:6379"`, server.Address+`", Timeout: time.Minute`, "127.0.0.1:8080", address, "10.0.5.0/24", proxies,
+				`127.0.0.1:6379"`, server.Address+`", Timeout: time.Minute`, "127.0.0.1:8080", address,
 				"Period: time.Minute", "Period: 100 * time.Hour", // so that the keys outlast the test
 			).Replace(program))
 			for _, apiKey := range []string{"demo-key", "made-up", ""} {
@@ -72,7 +75,7 @@ func TestGoStartPageCountsByUser(t *testing.T) {
 			}
 			got := harness.GoRedis(t, server, nil).Keys(t.Context(), "*").Val()
 			slices.Sort(got)
-			if want := []string{"rl:{" + client + "}:api:100/100h", "rl:{user:42}:api:100/100h"}; !slices.Equal(got, want) {
+			if !slices.Equal(got, want) {
 				t.Errorf("after a valid, a made-up and an empty API key, the server has %q, want %q", got, want)
 			}
 		})
