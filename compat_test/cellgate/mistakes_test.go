@@ -92,6 +92,21 @@ func TestCellgateChecksPoliciesWhenItReachesTheStore(t *testing.T) {
 	askDirectly(t, g, 503, "POST /charge", "X-Customer: acme", "X-Cellgate-Cost: 5000000")
 }
 
+func TestCellgateRefusesAChargeWithoutPermission(t *testing.T) {
+	testenv.SkipUnlessAll(t)
+	t.Parallel()
+	store := harness.StartSingleStore(t, harness.ShippedPolicyArguments(t)...)
+	store.AddUser(t, cellgateUser+" "+cellgatePolicyUser+" -cl.charge -cl.pdebit")
+	for _, rules := range []string{"budget.yaml", "budget-policy.yaml"} {
+		g := harness.StartCellgate(t, "--rules=../../deploy/cellgate/"+rules, harness.LongStoreTimeout,
+			"--store", harness.StoreURL("redis", harness.AppUser, harness.AppPassword, store[0].Address))
+		askCheck(t, g, 200, "X-Customer: acme")
+		for range 5 {
+			askDirectly(t, g, 503, "POST /charge", "X-Customer: acme", "X-Cellgate-Cost: 600")
+		}
+	}
+}
+
 // The next request on the client's connection must not suffer from the charge that cellgate refuses.
 func TestCellgateNginxOutlastsADroppedCharge(t *testing.T) {
 	testenv.SkipUnlessAll(t)

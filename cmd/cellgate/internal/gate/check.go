@@ -94,7 +94,13 @@ func (g *Gate) ChargeResponse(check *CheckRequest, hits uint64, age time.Duratio
 		return fmt.Errorf("%w: %w", limiter.ErrMisconfigured, &unlisted.Error{Peer: check.UnlistedProxy, Setting: proxySetting})
 	}
 	g.apply(check, &result)
-	return result.mistake
+	switch err := result.failure; {
+	case errors.Is(err, limiter.ErrMisconfigured):
+		return err
+	case LacksPermission(err): // the rule's checks work, so the Limiter sees no mistake
+		return fmt.Errorf("%w: %w", limiter.ErrMisconfigured, err)
+	}
+	return nil // in an outage, the Limiter keeps the charge
 }
 
 // keepTightest has headers and metrics show a rule once, although the possible descriptors of a

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -96,12 +97,9 @@ func (g *Gate) apply(check *CheckRequest, r *Result) {
 	if isUnlisted {
 		markUnlisted(r.Statuses, check.UnlistedProxy)
 	}
-	err := g.charge(r, check.Deadline)
-	if err != nil && !isUnlisted {
+	r.failure = g.charge(r, check.Deadline)
+	if r.failure != nil && !isUnlisted {
 		g.config.Metrics.StoreErrors.Inc()
-	}
-	if errors.Is(err, limiter.ErrMisconfigured) {
-		r.mistake = err
 	}
 	r.keepTightest(check.Possible)
 	r.setWindowEnds(time.Now())
@@ -170,6 +168,9 @@ func graver(first, second error) error {
 	}
 	return cmp.Or(first, second)
 }
+
+// LacksPermission reports whether an error of the Limiter says that the store's user may not make the call.
+func LacksPermission(err error) bool { return err != nil && strings.Contains(err.Error(), "NOPERM") }
 
 // takeEach charges batches at the same time, so that they share a round trip and a timeout. Those
 // of equal descriptors go in the order of the request.

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"errors"
 	"time"
 
 	"github.com/cellserver/cellserver/limiter"
@@ -22,7 +23,7 @@ type Result struct {
 	Statuses []Status // one for each descriptor
 
 	shadow  bool  // the global shadow mode is on
-	mistake error // in the setup, if one has kept a rule from being counted
+	failure error // the Limiter's gravest, if any
 }
 
 // Refuses reports whether the use is over its limit or has failed closed.
@@ -141,7 +142,10 @@ func (r *Result) Decision() limiter.Decision {
 		blocked := limiter.Status{Limit: u.Limit.Limit, Source: u.Source, Exceeded: true, RetryAfter: u.RetryAfter}
 		return limiter.Decision{Blocked: true, RetryAfter: u.RetryAfter, Limits: []limiter.Status{blocked}}
 	}
-	d := limiter.Decision{Allowed: r.Verdict == Allowed, Decisive: -1, Err: r.mistake}
+	d := limiter.Decision{Allowed: r.Verdict == Allowed, Decisive: -1}
+	if errors.Is(r.failure, limiter.ErrMisconfigured) {
+		d.Err = r.failure
+	}
 	var decisive *Use
 	quota := r.loosestQuota()
 	for i := range r.Statuses {

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
+	"github.com/cellserver/cellserver/cmd/cellgate/internal/gate"
 	"github.com/cellserver/cellserver/limiter"
 )
 
@@ -40,7 +40,7 @@ func (s *service) storeMistake(n int) error {
 		return fmt.Errorf("check the user and password in REDIS_AUTH or in the store's URL: %w", err)
 	case errors.Is(err, limiter.ErrUnsupported):
 		return fmt.Errorf("the store must be cellserver, not Redis or Valkey: %w", err)
-	case strings.Contains(err.Error(), "NOPERM"):
+	case gate.LacksPermission(err):
 		return fmt.Errorf("the store's user needs ~%s* %s: %w", s.Store.KeyPrefix, storeCommands, err)
 	}
 	return fmt.Errorf("check the store's URL and TLS settings: %w", err)
