@@ -104,7 +104,12 @@ func (c *mixedCall) newRequest(start time.Duration) *request {
 
 func (c *mixedCall) decide(ctx context.Context, start time.Duration) Decision {
 	r := c.newRequest(start)
-	if r.Err = c.prepare(ctx); r.Err == nil && !r.decideIfUnlisted() {
+	if r.Err = c.prepare(ctx); r.Err == nil {
+		if own := len(r.Limits); r.decideIfUnlisted() {
+			d := r.Decision
+			d.Limits, r.Limits = slices.Clone(d.Limits), r.Limits[:own] // a reservation needs the call's own, in their order
+			return c.inOrder(d)
+		}
 		for i := range r.Limits {
 			r.refuseIfZero(i)
 		}

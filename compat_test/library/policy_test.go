@@ -324,12 +324,13 @@ func TestLimiterPoliciesInAnOutage(t *testing.T) {
 	wantCheck(t, l, "allowed by fail_open search/all", "plain", searchPolicy)
 	wantCheck(t, l, "failed by fail_closed login/tries", "plain", loginPolicy)
 
-	unheard := proPolicy
-	wantCheck(t, l, "failed by fail_closed api", "new", unheard)
+	wantCheck(t, l, "allowed by local api/burst=2 api/quota=99", "newer", proPolicy) // an unheard plan has the policy's own limits
+	unheard := limiter.Policy{Name: "budget"}
+	wantCheck(t, l, "failed by fail_closed budget", "new", unheard)
 	unheard.OnFailure = limiter.FailOpen
-	wantCheck(t, l, "allowed by fail_open api", "new", unheard)
+	wantCheck(t, l, "allowed by fail_open budget", "new", unheard)
 	unheard.Fallback = []limiter.Limit{{Count: 5, Period: time.Hour}}
-	wantCheck(t, l, "allowed by local api/fallback=4", "new", unheard)
+	wantCheck(t, l, "allowed by local budget/fallback=4", "new", unheard)
 
 	if err := l.Settle(t.Context(), before, "tokens", 750); err == nil {
 		t.Error("Settle has no error")
