@@ -64,26 +64,3 @@ func TestManyMistakes(t *testing.T) {
 		}
 	})
 }
-
-// A charge without an ID is lost if it gets no reply, so a check must not send it to a silent store.
-func TestCheckRisksNoQueuedCharge(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFakeStore()
-		l, _ := f.limiter(t, Config{})
-		f.set(func() { f.down = true; f.cutConnections() })
-		time.Sleep(time.Second)
-		l.Debit(t.Context(), costing(daily, 30))
-		f.stop(fakeAddr)
-		f.set(func() { f.down = false })
-		callFor(l, time.Second, failing(daily, FailClosed))
-		f.answerAll(storeFails)
-		f.set(f.cutConnections)
-		f.resume()
-		synctest.Wait()
-		f.answerAll("")
-		time.Sleep(2 * time.Second)
-		if got := f.used(daily); got != 30 {
-			t.Errorf("the store has %d tokens, want 30", got)
-		}
-	})
-}

@@ -201,3 +201,57 @@ func TestLoginThatHasWorkedStaysAnOutage(t *testing.T) {
 		}
 	})
 }
+
+// Each kind of call comes at the instant at which the store is back, long before a flush.
+func TestQueuedUsageGoesFirst(t *testing.T) {
+	deep := Limit{Name: "deep", Count: 100, Period: 100 * time.Hour}
+	for name, call := range map[string]func(*Limiter, Limit) Decision{
+		"a check": func(l *Limiter, lim Limit) Decision { return l.Allow(context.Background(), lim) },
+		"several": func(l *Limiter, lim Limit) Decision { return l.Allow(context.Background(), ample, lim) },
+		"a lease": func(l *Limiter, lim Limit) Decision { lim.Lease = true; return l.Allow(context.Background(), lim) },
+		"a wait": func(l *Limiter, lim Limit) Decision {
+			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+			defer cancel()
+			return Decision{Allowed: l.Wait(ctx, lim) == nil, Decisive: -1}
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFakeStore()
+			l, _ := f.limiter(t, Config{})
+			f.answerAll("-LOADING")
+			wantDecision(t, l.Allow(t.Context(), costing(deep, 100)), "allowed by local, 0 left, error")
+			f.answerAll("")
+			var calls sync.WaitGroup
+			for range 20 {
+				calls.Go(func() {
+					if d := call(l, deep); d.Allowed {
+						t.Errorf("%s: got %s", name, summary(d))
+					}
+				})
+			}
+			if calls.Wait(); f.used(deep) != 100 {
+				t.Errorf("%s: the store has %d tokens, want 100", name, f.used(deep))
+			}
+		})
+	}
+}
+
+// A charge without an ID is lost if it gets no reply, so a check must not send it to a silent store.
+func TestCheckRisksNoQueuedCharge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFakeStore()
+		l, _ := f.limiter(t, Config{})
+		f.answerAll("-LOADING")
+		l.Debit(t.Context(), costing(daily, 30))
+		f.stop(fakeAddr)
+		callFor(l, time.Second, failing(daily, FailClosed))
+		f.set(f.cutConnections)
+		f.resume() // what it has held gets LOADING, which nobody reads
+		synctest.Wait()
+		f.answerAll("")
+		time.Sleep(2 * time.Second)
+		if got := f.used(daily); got != 30 {
+			t.Errorf("the store has %d tokens, want 30", got)
+		}
+	})
+}
