@@ -212,7 +212,7 @@ func TestQueuedUsageGoesFirst(t *testing.T) {
 		"a wait": func(l *Limiter, lim Limit) Decision {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
-			return Decision{Allowed: l.Wait(ctx, lim) == nil, Decisive: -1}
+			return l.Wait(ctx, lim)
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
