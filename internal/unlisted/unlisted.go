@@ -31,8 +31,12 @@ func (e *Error) Error() string {
 		return "a request with X-Forwarded-For has no peer address, so all clients would share one limit; " +
 			"if only your proxy can reach this program, set " + e.Setting
 	}
+	noProxy := "an empty list"
+	if strings.HasPrefix(e.Setting, "--") { // a flag cannot be empty
+		noProxy = "none"
+	}
 	return "a request came through the proxy " + e.Peer + ", so all its clients would share one limit; list your proxies' networks, " +
-		"such as 10.0.5.0/24, in " + e.Setting + ", or give an empty list if there is no proxy"
+		"such as 10.0.5.0/24, in " + e.Setting + ", or set it to " + noProxy + " if there is no proxy"
 }
 
 // Detail is what the request's client may be told.
