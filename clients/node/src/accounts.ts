@@ -5,9 +5,9 @@ import { DAY_MS } from './calendar.js'
 import { keepCharge, keepUncounted, sendCharge } from './charges.js'
 import type { Command } from './resp.js'
 import { decide, type Decision, type Status } from './decision.js'
-import { lacksCommand, needsReserve, needsReserveError, type StoreError, Unanswered } from './error.js'
+import { lacksCommand, Mistake, needsReserve, needsReserveError, NoRoom, type StoreError, Unanswered } from './error.js'
 import type { Kind, OnFailure, Waiting } from './kind.js'
-import { isPolicy, type Item, type LimitItem } from './limits.js'
+import { isPolicy, type Item, type Limited, type LimitItem } from './limits.js'
 import { type Counter, overZero } from './local.js'
 import type { Parts } from './parts.js'
 import { Policies, type Reply } from './policies.js'
@@ -15,6 +15,7 @@ import { Rules } from './rules.js'
 import { Settlement } from './settlement.js'
 import type { Store } from './store.js'
 import { Table } from './table.js'
+import { performance } from './timers.js'
 
 /** How long the store remembers the ID of a charge. Senders of webhooks retry for as long. */
 const ID_TTL_MS = 3 * DAY_MS
@@ -41,10 +42,23 @@ export class Accounts {
   ask(
     store: Store, id: string, items: Item[], timeoutMs: number, onFailure: OnFailure = rethrow, waiting?: Waiting,
   ): Promise<Decision> {
-    return items.some(isUnlimited)
-      ? this.#askWithUnlimited(store, id, items as LimitItem[], timeoutMs, waiting)
-        .catch((error: unknown) => onFailure(id, items, error as StoreError, timeoutMs, waiting))
-      : this.kindOf(items[0] as Item).ask(store, id, items, timeoutMs, onFailure, waiting)
+    return this.catchUp(items, timeoutMs, waiting)?.then(
+      leftMs => this.#ask(store, id, items, leftMs, onFailure, waiting),
+      (error: unknown) => onFailure(id, items, error as StoreError, timeoutMs, waiting),
+    ) ?? this.#ask(store, id, items, timeoutMs, onFailure, waiting)
+  }
+
+  /**
+   * Sends what an outage has left in the outbox for the limits of a command, which would otherwise find
+   * tokens that are spent. It resolves to the time left for the command, or returns nothing if it can go at once.
+   */
+  catchUp(items: Item[], timeoutMs: number, waiting: Waiting | undefined): Promise<number> | undefined {
+    const { outbox } = this.#parts
+    if (!outbox.isBehind) return undefined
+    const dueAt = performance.now() + timeoutMs
+    return outbox.sendFirst(items.map(item => this.kindOf(item).account(item)), { timeoutMs, signal: waiting?.signal })
+      // Connecting may have taken all the time, and does not count against any call.
+      ?.then(() => Math.ceil(Math.max(dueAt - performance.now(), timeoutMs / 2)))
   }
 
   /** Returns the end of a CL.MCHECK or CL.RESERVE. */
@@ -59,21 +73,24 @@ export class Accounts {
     return this.policies.read(id, items, reply, charge, (item, figures) => this.rules.read(item, figures, charge))
   }
 
-  /** Decides by the failure modes. Without an error, there is no store. */
+  /** Decides by the failure modes. Without an error, there is no store. A Mistake concerns the whole call. */
   decideLocally(id: string, items: Item[], reserving: boolean, error?: StoreError): Decision {
+    const { local, mistakes } = this.#parts
     const now = Date.now()
     const policies = items.filter(isPolicy)
     if (!reserving && policies.some(item => this.policies.hasPlaces(item) || (error && needsReserve(error)))) {
       this.#warnOfPlaces()
     }
+    if (error instanceof Mistake) {
+      return decide(id, local.decide(items.flatMap(item => this.#counters(item, item.cost, reserving, error)), false, now), error)
+    }
+    if (error) mistakes.failed(items, error)
+    if (error instanceof NoRoom) this.policies.learn(items, reserving)
     const block = this.policies.blockOf(policies, now)
     const counters = items.flatMap(item => this.#counters(item, item.cost, reserving))
-    const statuses = block ? [block] : this.#parts.local.decide(counters, false, now)
-    const rejection = this.#parts.store?.login.rejection
-    if (rejection) {
-      this.#parts.log.once('login', `the URL's login is wrong, so calls are refused unless their limits fail open: ${rejection.message}`)
-    }
-    return decide(id, statuses, rejection ?? error ?? this.policies.needsFallback(policies, reserving))
+    const statuses = block ? [block] : local.decide(counters, false, now)
+    const mistake = items.map(item => mistakes.of(item)).find(Boolean)
+    return decide(id, statuses, mistake ?? error ?? this.policies.needsFallback(policies, reserving))
   }
 
   /**
@@ -81,11 +98,11 @@ export class Accounts {
    * error is that of the limits' command. With isPlain, that command has left out unlimited rules.
    */
   chargeLater(items: Item[], error: StoreError, isPlain: boolean): void {
-    const { store, outbox } = this.#parts
+    const { store, outbox, mistakes } = this.#parts
     if (!store) return
     for (const item of items) {
       const kind = this.kindOf(item)
-      if (item.cost === 0 || !kind.isLong(item) || this.policies.hasPlaces(item)) continue
+      if (item.cost === 0 || !kind.isLong(item) || this.policies.hasPlaces(item) || mistakes.of(item)) continue
       const charge = kind.charge(store, item, item.cost, Date.now())
       if (isPlain && isUnlimited(item) && error instanceof Unanswered) keepCharge(outbox, charge)
       else keepUncounted(outbox, charge, error)
@@ -114,6 +131,7 @@ export class Accounts {
     } catch (cause) {
       error = cause as StoreError
     }
+    if (error instanceof NoRoom) this.policies.learn([item], Boolean(ticket))
     if (this.policies.hasPlaces(item) || (error && needsReserve(error))) this.#warnOfPlaces()
     const counts = !ticket || (!(error && lacksCommand(error)) && this.#isNew(item, ticket))
     const statuses = this.chargeLocally(item, counts ? tokens : 0, agoMs)
@@ -128,10 +146,19 @@ export class Accounts {
     return kind.reset(item)
   }
 
-  /** Counting locally would hide a login that is wrong, and so let each process grant the whole limit for ever. */
-  #counters(item: Item, tokens: number, reserving: boolean): Counter[] {
-    const failsClosed = item.fail === 'local' && this.#parts.store?.login.rejection
-    return this.kindOf(item).counters(failsClosed ? { ...item, fail: 'closed' } : item, tokens, reserving)
+  #ask(
+    store: Store, id: string, items: Item[], timeoutMs: number, onFailure: OnFailure, waiting: Waiting | undefined,
+  ): Promise<Decision> {
+    return items.some(isUnlimited)
+      ? this.#askWithUnlimited(store, id, items as LimitItem[], timeoutMs, waiting)
+        .catch((error: unknown) => onFailure(id, items, error as StoreError, timeoutMs, waiting))
+      : this.kindOf(items[0] as Item).ask(store, id, items, timeoutMs, onFailure, waiting)
+  }
+
+  /** Counting locally would hide a mistake in the setup, and so let each process grant the whole limit for ever. */
+  #counters(item: Item, tokens: number, reserving: boolean, mistake = this.#parts.mistakes.of(item)): Counter[] {
+    const kind = this.kindOf(item)
+    return mistake ? kind.counters(failingClosed(item), tokens, reserving).map(failingClosed) : kind.counters(item, tokens, reserving)
   }
 
   async #chargeOnce(store: Store, item: Item, cost: number, name: string, at: number, timeoutMs: number): Promise<Decision> {
@@ -177,6 +204,10 @@ export class Accounts {
     this.#parts.log.once('places', 'a policy that limits requests in flight needs reserve, '
       + 'since check, wait, charge and rateLimit could never free a place. To wait for one, give reserve the option waitMs')
   }
+}
+
+function failingClosed<L extends Limited>(limit: L): L {
+  return limit.fail === 'local' ? { ...limit, fail: 'closed' } : limit
 }
 
 function rethrow(_id: string, _items: Item[], error: StoreError): never {

@@ -6,7 +6,9 @@ import { memoize } from './memo.js'
 export interface AddressOptions {
   /**
    * The addresses or networks of your own proxies, such as "10.0.0.0/8". X-Forwarded-For is read
-   * only through these, from the right. The framework's own setting for proxies plays no part.
+   * only through these, from the right. The framework's own setting for proxies plays no part. An empty
+   * array says that there is no proxy. Without this option, a request that seems to come through a proxy
+   * gets 503 if it is counted by its address, unless its limits fail open.
    */
   trustedProxies?: readonly string[]
   /**
@@ -30,6 +32,10 @@ const NAT64 = parseNetwork('64:ff9b::/47')
 const NOT_PUBLIC = [
   '0.0.0.0', '10.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '172.16.0.0/12', '192.168.0.0/16',
   '224.0.0.0/4', '255.255.255.255',
+].map(parseNetwork)
+/** Where an application's own proxies are. */
+const INTERNAL = [
+  '10.0.0.0/8', '100.64.0.0/10', '127.0.0.0/8', '169.254.0.0/16', '172.16.0.0/12', '192.168.0.0/16', '::1', 'fc00::/7', 'fe80::/10',
 ].map(parseNetwork)
 
 /**
@@ -72,6 +78,21 @@ export function clientKeys({ trustedProxies = [], trustUnixSocket = false, ipv6B
     return client.key
   }
 }
+
+/**
+ * Reports whether a request with this X-Forwarded-For seems to come through a proxy of the application.
+ * A peer that the header names was taken from it by a server or framework, and so is the client.
+ */
+export function looksProxied(peer: string | undefined, forwardedFor: string): boolean {
+  const { address, isInternal } = readPeer(peer ?? '')
+  if (!isInternal || forwardedFor.trim() === '') return false
+  return address === undefined || !forwardedFor.split(',').some(entry => readPeer(entry).address === address)
+}
+
+const readPeer = memoize(entry => {
+  const address = parseHop(entry)
+  return { address, isInternal: address === undefined || INTERNAL.some(network => contains(network, address)) }
+})
 
 /**
  * Reports whether a socket has no remote address because its peer is gone. It must not pass for a

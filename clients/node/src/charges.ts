@@ -1,7 +1,8 @@
 // Sends plain charges and refunds, each at most once. One that certainly has not reached the store
 // is kept. Times are Unix milliseconds.
+import type { Debt, Delivery } from './debts.js'
 import { NoRoom, Rejection, rejectsArguments, ReplyLost, StoreError, Unanswered } from './error.js'
-import { type Debt, type Delivery, MAX_KEPT_USAGE, type Outbox } from './outbox.js'
+import { MAX_KEPT_USAGE, type Outbox } from './outbox.js'
 
 /** Bounds the parts of different ages that are kept for one key. */
 const MAX_PARTS = 16
@@ -98,6 +99,10 @@ class Charges implements Debt {
     this.#outbox = outbox
     this.#latest = charge
     this.#parts = [{ tokens: charge.tokens, at: charge.at }]
+  }
+
+  get accounts(): string[] {
+    return [this.#latest.account]
   }
 
   add(charge: Charge): void {

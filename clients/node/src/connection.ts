@@ -1,7 +1,7 @@
 import { Breaker } from './breaker.js'
 import { deadline } from './deadline.js'
 import { Interrupted, isReply, NotRun, replyError, StoreError, storeError, Unanswered, Unreachable } from './error.js'
-import { LOGIN_ERROR, rejectsLogin } from './login.js'
+import { LOGIN_ERROR, remedyForLink } from './login.js'
 import type { Command } from './resp.js'
 import { type Link, type LinkSettings, openLink } from './socket.js'
 import { performance, setImmediate, setTimeout } from './timers.js'
@@ -29,6 +29,8 @@ export interface Request extends Command {
    * "never", it is also kept from a server that has not answered since a timeout.
    */
   probes?: 'always' | 'never'
+  /** Nothing depends on it, so its timeout does not count against the server. */
+  optional?: boolean
   /** It is never repeated once it is written, as a charge without an ID must not be. */
   atMostOnce?: boolean
   /** It is not repeated after this has aborted. A reply that is on its way is still read. */
@@ -60,7 +62,7 @@ export interface Settings extends LinkSettings {
   /** Is called after each write, for work that is free while the server answers. */
   onWritten(): void
   /** Is told of each rejection of the login, and without an error when the login first works. */
-  onLogin(rejection?: StoreError): void
+  onLogin(rejection?: StoreError, remedy?: string): void
 }
 
 /**
@@ -277,8 +279,9 @@ export class Connection {
   #expire(call: Call, ms: number): void {
     const now = performance.now()
     const error = this.#timeout(ms)
-    this.#breaker.failed(now, error, Math.max(0, ms - this.#settings.timeoutMs))
     this.#fail(call, error)
+    if (call.request.optional) return
+    this.#breaker.failed(now, error, Math.max(0, ms - this.#settings.timeoutMs))
     if (!this.#link || !this.#ready || now - (this.#silentSince ??= now) <= MAX_SILENCE_MS) return
     const { socket } = this.#link
     setTimeout(() => socket.destroy(), LATE_REPLY_MS).unref()
@@ -344,7 +347,8 @@ export class Connection {
     try {
       link = openLink(this.#address, this.#settings, ready, cause => {
         const error = storeError(this.#address, cause)
-        if (rejectsLogin(cause)) this.#settings.onLogin(error)
+        const remedy = remedyForLink(cause)
+        if (remedy) this.#settings.onLogin(error, remedy)
         fail(error)
       })
       this.#link = link

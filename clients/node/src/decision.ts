@@ -1,4 +1,5 @@
 import type { StoreError } from './error.js'
+import { limitsPlaces } from './rule.js'
 
 /** What decided: the store, this process's own count, or a failure mode. */
 export type Source = 'store' | 'local' | 'fail_open' | 'fail_closed'
@@ -37,7 +38,10 @@ export interface Decision {
   retryAfterMs: number
   /** Every limit of the call, but for shadow and unlimited ones. An exempt identity has none. */
   limits: Status[]
-  /** The limit to report: the refusing one with the longest wait, or else the one nearest its end. */
+  /**
+   * The limit to report: the refusing one with the longest wait, or else the one nearest its end. A
+   * concurrency limit that allows the call is reported only if no other limit has figures.
+   */
   decisive: Status | undefined
   /** For a refusal, the source of the decisive limit. Otherwise the least exact source of any. */
   source: Source
@@ -70,5 +74,7 @@ export function mostPressing(limits: Status[]): Status | undefined {
 function urgency(status: Status): number {
   if (status.exceeded) return 3 + (status.retryAfterMs || Infinity)
   if (status.source === 'fail_closed') return 2
-  return hasFigures(status) ? 1 - status.remaining / status.limit : -1
+  if (!hasFigures(status)) return -3
+  // A place that was granted says nothing about the caller's quota.
+  return (limitsPlaces(status.rule) ? -1 : 1) - status.remaining / status.limit
 }

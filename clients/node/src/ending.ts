@@ -1,4 +1,4 @@
-// Tells when a response has ended: it is sent, it has failed, or its peer has hung up.
+// Tells when a response has ended: it is sent, it has failed, its WebSocket has closed, or its peer has hung up.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { Reservation } from './reservation.js'
@@ -7,8 +7,15 @@ import type { Reservation } from './reservation.js'
 export interface Exchange {
   /** Aborts when the peer hangs up, in a framework that has one. */
   signal?: AbortSignal
-  incoming?: Partial<Pick<IncomingMessage, 'rawHeaders' | 'socket'>>
+  /** The peer's address, if the runtime tells it without a socket. */
+  peer?: string
+  incoming?: Partial<Pick<IncomingMessage, 'rawHeaders' | 'socket'>> & { upgrade?: boolean }
   outgoing?: ServerResponse
+}
+
+/** Reports whether Node has handed over the socket without a response. The exchange then lasts as long as the socket. */
+export function isUpgrade({ incoming, outgoing }: Exchange): boolean {
+  return !outgoing && incoming?.upgrade === true
 }
 
 /** One listener on a socket serves all its requests, of which a client can pipeline any number. */
@@ -19,10 +26,11 @@ export function isOver({ incoming, outgoing, signal }: Exchange): boolean {
 }
 
 /** Calls then when a response that is not over yet ends. It may do so more than once. */
-export function whenOver({ incoming, outgoing, signal }: Exchange, then: () => void): void {
+export function whenOver(exchange: Exchange, then: () => void): void {
+  const { incoming, outgoing, signal } = exchange
   signal?.addEventListener('abort', then, { once: true })
   // A pipelined response that waits for its turn is not told when its socket closes.
-  const others = incoming?.socket && outgoing?.socket === null ? waitersOf(incoming.socket) : undefined
+  const others = incoming?.socket && (outgoing?.socket === null || isUpgrade(exchange)) ? waitersOf(incoming.socket) : undefined
   const end = () => {
     others?.delete(end)
     then()

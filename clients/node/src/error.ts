@@ -12,6 +12,23 @@ export class StoreError extends Error {
   }
 }
 
+/** A mistake in the setup, which no wait can fix. Limits then fail closed, unless they fail open. */
+export class Mistake extends StoreError {
+  /**
+   * @param subject Tells it from other mistakes in the log.
+   * @param detail Is for the visitor, so it has nothing of the cause.
+   */
+  constructor(
+    { code, message }: Pick<StoreError, 'code' | 'message'>, remedy: string, readonly subject: string,
+    readonly detail = "The rate limiter is not set up correctly. The application's log names the cause.",
+  ) {
+    super(code, remedy ? `${message.replace(/[.\s]+$/, '')}. ${remedy}` : message)
+  }
+}
+
+/** Says that the peer does not speak the Redis protocol. */
+export class InvalidReply extends Error {}
+
 /** An error reply as the server has sent it. */
 export class ReplyError extends Error {
   override readonly name = 'ReplyError'

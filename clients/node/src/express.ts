@@ -1,4 +1,4 @@
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http'
 import type { NextFunction, Request, RequestHandler, Response } from 'express'
 import type { Decision } from './decision.js'
 import type { Limiter } from './limiter.js'
@@ -65,7 +65,7 @@ function middleware(limiter: Limiter, limits: RequestLimits<Request>, options: E
     }
     if (res.headersSent) return false // other middleware has answered meanwhile, as for a timeout
     if (!decision) {
-      res.writeHead(PEER_GONE).end()
+      answer(res, PEER_GONE)
       return false
     }
     for (const [name, value] of Object.entries(responseHeaders(decision, name => res.getHeader(name)))) res.setHeader(name, value)
@@ -74,7 +74,7 @@ function middleware(limiter: Limiter, limits: RequestLimits<Request>, options: E
     for (const name of stale) res.removeHeader(name)
     res.statusCode = status
     if (onRefusal) await onRefusal(req, res, decision)
-    else res.writeHead(status, { ...headers, 'Content-Length': body.length }).end(body)
+    else answer(res, status, { ...headers, 'Content-Length': body.length }, body)
     return false
   }
 
@@ -85,4 +85,10 @@ function middleware(limiter: Limiter, limits: RequestLimits<Request>, options: E
       else cancelReservations(req)
     }).catch((error: unknown) => { next(asError(error)) })
   }
+}
+
+/** Under express-ws, writeHead closes the WebSocket and returns nothing. */
+function answer(res: ServerResponse, status: number, headers?: OutgoingHttpHeaders, body?: string): void {
+  res.writeHead(status, headers)
+  res.end(body)
 }

@@ -1,6 +1,7 @@
-import type { Context, Env, MiddlewareHandler } from 'hono' with { 'resolution-mode': 'import' }
+import type { Context, Env, MiddlewareHandler, Next } from 'hono' with { 'resolution-mode': 'import' }
 import type { Decision } from './decision.js'
-import { type Exchange, settleWithBody } from './ending.js'
+import { type Exchange, isUpgrade, settleWithBody } from './ending.js'
+import { exchangeOf, watchWebSocket } from './hono-runtime.js'
 import type { Limiter } from './limiter.js'
 import {
   decider, PEER_GONE, type RateLimitOptions, type RequestLimits, reservationOf, type ReserveMiddlewareOptions,
@@ -24,7 +25,7 @@ const FIELDS = Symbol('cellserver.fields')
 
 /**
  * Returns middleware that sets the quota headers, and answers 429 or 503 to a refused request.
- * Clients' addresses are known under @hono/node-server. E types the variables that the functions
+ * Clients' addresses are known on Node, Bun and Deno. E types the variables that the functions
  * among the arguments read. It cannot be inferred from the application, so without it any will do.
  */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any
@@ -36,32 +37,29 @@ export function rateLimit<E extends Env = any>(
 
 /**
  * Returns middleware like that of rateLimit, which reserves an estimate. The handler reports the
- * cost to reservationOf(c). It is settled when the response ends, however it ends.
+ * cost to reservationOf(c). It is settled when the response or WebSocket ends, however it ends.
  */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any
 export function reserve<E extends Env = any>(
   limiter: Limiter, limits: RequestLimits<Context<E>>, options: HonoReserveOptions<E> = {},
 ): MiddlewareHandler<E> {
-  const admit = middleware(limiter, limits, options, true)
-  return (c, next) => admit(c, async () => {
-    if (exchangeOf(c).outgoing) return next()
-    // Without Node's response, only the body can tell when the response ends.
-    const reservation = reservationOf(c)
-    let body: ReadableStream<Uint8Array> | null = null
-    try {
-      await next()
-      if (c.finalized && c.req.method !== 'HEAD') body = c.res.body
-    } finally {
-      if (!body) await reservation.settle()
-    }
-    if (body) c.res = new Response(settleWithBody(body, reservation), c.res)
-  })
+  return middleware(limiter, limits, options, true)
 }
 
-function exchangeOf(c: Pick<Context, 'env'>): Exchange {
-  const env = c.env as (Exchange & { server?: Exchange }) | undefined
-  const { incoming, outgoing } = (env?.server?.incoming ? env.server : env) ?? {}
-  return { incoming, outgoing }
+/** Runs the handler. Without Node's response or socket, only its result can tell when the reservation ends. */
+async function runAndSettle(c: Context, exchange: Exchange, next: Next): Promise<void> {
+  if (exchange.outgoing || isUpgrade(exchange)) return next()
+  const reservation = reservationOf(c)
+  let body: ReadableStream<Uint8Array> | null = null
+  try {
+    await next()
+    if (c.finalized && c.req.method !== 'HEAD') body = c.res.body
+  } finally {
+    const hasWebSocket = c.finalized && watchWebSocket(c, exchange, () => void reservation.settle())
+    if (hasWebSocket) body = null
+    else if (!body) await reservation.settle()
+  }
+  if (body) c.res = new Response(settleWithBody(body, reservation), c.res)
 }
 
 function middleware<E extends Env>(
@@ -71,8 +69,7 @@ function middleware<E extends Env>(
   const { onRefusal } = options
 
   return async (c, next) => {
-    const exchange = exchangeOf(c)
-    if (reserving && !exchange.outgoing) exchange.signal = c.req.raw.signal
+    const exchange = exchangeOf(c, reserving)
     const decision = await decide(c, exchange)
     if (!decision) return c.body(null, PEER_GONE)
 
@@ -94,7 +91,7 @@ function middleware<E extends Env>(
       return next()
     }
     if (decision.allowed) {
-      await next()
+      await (reserving ? runAndSettle(c, exchange, next) : next())
     } else {
       const { status, headers, body, stale } = refusal(decision, c.req.header('accept'))
       for (const name of stale) {

@@ -4,12 +4,13 @@ import { check, checkFields } from './check.js'
 import { type Cost, replaceCosts } from './costs.js'
 import { waitAtMost } from './deadline.js'
 import { decide, type Decision } from './decision.js'
-import { closedError, type StoreError } from './error.js'
+import { closedError, type Mistake, type StoreError } from './error.js'
 import { type Key, readKey } from './key.js'
 import type { OnFailure, Waiting } from './kind.js'
 import { isPolicy, type Item, type Limits, readLimits } from './limits.js'
 import { LocalCounts, overZero } from './local.js'
 import { Log, type Logger } from './log.js'
+import { Mistakes } from './mistakes.js'
 import { Outbox } from './outbox.js'
 import { Pacer } from './pacer.js'
 import { RefusedError } from './refused.js'
@@ -34,7 +35,7 @@ export interface LimiterOptions {
   localShare?: number
   /** How many last answers are remembered for an outage, how many other counts, and how many callers with assignments or bans. */
   maxLocalKeys?: number
-  /** Is told when the store fails and recovers. The default is console. */
+  /** Is told of mistakes in the setup, and when the store fails and recovers. The default is console. */
   logger?: Logger
   /** Is called with the decision of each check, reserve and wait. If it throws, that is logged. */
   onDecision?: (decision: Decision) => unknown
@@ -148,7 +149,7 @@ export class Limiter {
       log.dropped(name, tokens, cause)
       if (onChargeDropped) log.guard('onChargeDropped', () => onChargeDropped(name, tokens, cause))
     })
-    const parts = { store, outbox, log, local }
+    const parts = { store, outbox, log, local, mistakes: new Mistakes(store) }
     this.log = log
     this.#store = store
     this.#outbox = outbox
@@ -266,6 +267,16 @@ export class Limiter {
     return (this.#closed ??= this.#close())
   }
 
+  /** @internal Decides a request that the middleware cannot count. Nothing is taken or settled, here or in the store. */
+  async decideMistaken(id: string, limits: Limits, mistake: Mistake, reserving: boolean, cost?: Cost): Promise<Reservation> {
+    if (this.delegate) return this.delegate.decideMistaken(id, limits, mistake, reserving, cost)
+    const items = readLimits(limits, id, this.log)
+    if (cost !== undefined) replaceCosts(items, cost)
+    const decision = items.some(isZero) ? refuseZero(id, items) : this.#accounts.decideLocally(id, items, reserving, mistake)
+    this.#observe(this.#report(decision))
+    return this.#reservations.open(items, Promise.resolve({ decision, steps: [] }))
+  }
+
   /** @internal Begins or ends a test. The real store is left alone until a call needs it again. */
   delegateTo(delegate: Limiter | undefined): void {
     this.delegate = delegate
@@ -300,6 +311,7 @@ export class Limiter {
 
   /** Notes the limits of a call, and returns its timeout. */
   #prepare(items: Item[], usualMs = this.#timeoutMs): number {
+    this.#steps.rejections.retryMistakes(items)
     let closed = false
     for (const item of items) {
       if (!isPolicy(item)) this.#accounts.rules.noteWindow(item)

@@ -1,8 +1,11 @@
 import { inspect } from 'node:util'
+import { Mistake } from './error.js'
 
 /** console fits, and so do the loggers of pino and winston. */
 export interface Logger {
   warn(message: string): void
+  /** Gets mistakes in the setup. Without it, warn does. */
+  error?(message: string): void
 }
 
 /** How often a fault that goes on is logged. */
@@ -11,6 +14,8 @@ const REPEAT_INTERVAL_MS = 60_000
 const RECOVERY_MS = 5000
 /** Bounds the memory and the log of a program that makes ever new rules. */
 const MAX_WARNED = 100
+/** How many different mistakes are logged at once. A visitor may be able to name any policy. */
+const MAX_MISTAKES = 16
 
 /** Says when limits are not kept by the store, and when they are again, at a bounded rate. */
 export class Log {
@@ -19,6 +24,8 @@ export class Log {
   readonly #logger: Logger
   readonly #nextAt = new Map<string, number>()
   readonly #warned = new Set<string>()
+  readonly #mistakes = new Set<string>()
+  #nextMistakeAt = 0
   #failedAt: number | undefined
   #failedCalls = 0
   #droppedCharges = 0
@@ -34,9 +41,13 @@ export class Log {
 
   /** Notes a call that the store has not decided. outcome says what happened to it instead. */
   failed(error: Error & { code?: string }, outcome: string): void {
+    this.onFailure?.(error)
+    if (error instanceof Mistake) {
+      this.#mistaken(error)
+      return
+    }
     this.#failedAt = Date.now()
     this.#failedCalls++
-    this.onFailure?.(error)
     this.warn(`${error.code ?? ''} ${outcome}`, `${outcome}: ${error.message}`)
   }
 
@@ -81,9 +92,18 @@ export class Log {
     this.#write(message)
   }
 
-  #write(message: string): void {
+  #mistaken({ subject, message }: Mistake): void {
+    const now = Date.now()
+    const isNew = this.#mistakes.size < MAX_MISTAKES && !this.#mistakes.has(subject)
+    if (isNew) this.#mistakes.add(subject)
+    else if (now < this.#nextMistakeAt) return
+    this.#nextMistakeAt = now + REPEAT_INTERVAL_MS
+    this.#write(`the setup is wrong, so calls are refused unless their limits fail open: ${message}`, 'error')
+  }
+
+  #write(message: string, level: keyof Logger = 'warn'): void {
     try {
-      this.#logger.warn(`cellserver: ${message}`)
+      this.#logger[this.#logger[level] ? level : 'warn']?.(`cellserver: ${message}`)
     } catch {
       // A broken logger must not fail a request, or end the process from a timer.
     }

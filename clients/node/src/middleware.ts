@@ -1,11 +1,12 @@
 // What the middleware of all frameworks has in common.
-import { addressKey, type AddressOptions, clientKeys, hasLostPeer, UNKNOWN } from './address.js'
+import { addressKey, type AddressOptions, clientKeys, hasLostPeer, looksProxied, UNKNOWN } from './address.js'
 import { check, checkFields } from './check.js'
 import { type Cost, replaceCosts } from './costs.js'
 import type { Decision } from './decision.js'
 import { type Exchange, isOver, whenOver } from './ending.js'
+import { Mistake } from './error.js'
 import { fieldKey, firstValue } from './field.js'
-import type { Key } from './key.js'
+import { type Key, readKey } from './key.js'
 import type { Limiter } from './limiter.js'
 import { type Limits, readLimits } from './limits.js'
 import { cancel, type Reservation } from './reservation.js'
@@ -39,6 +40,12 @@ export const PEER_GONE = 400
 
 /** Decides on a request. Without a decision, its peer is gone, and it must not reach the handler. */
 export type Decide<Request> = (request: Request, exchange: Exchange) => Promise<Decision | undefined>
+
+interface Caller {
+  id: Key
+  /** Is set if the ID has an address that may not be the client's. forwardedFor is a header that was ignored. */
+  shared?: { address: string; peer: string | undefined; forwardedFor: string | undefined }
+}
 
 const OPTIONS = ['key', 'header', 'trustedProxies', 'trustUnixSocket', 'ipv6Bits', 'onRefusal']
 
@@ -95,23 +102,39 @@ export function decider<Request extends object>(
   check(key === undefined || typeof key === 'function', 'key is a function')
   check(onRefusal === undefined || typeof onRefusal === 'function', 'onRefusal is a function')
   check(header === undefined || /^[\w!#$%&'*+.^`|~-]+$/.test(header), 'header is the name of a header')
+  const knowsProxies = options.trustedProxies !== undefined || options.trustUnixSocket === true
+  const hasNoProxy = options.trustedProxies?.length === 0
 
-  const identify = async (request: Request, { incoming, outgoing }: Exchange) => {
+  const identify = async (request: Request, exchange: Exchange): Promise<Caller | undefined> => {
+    const { incoming, outgoing, signal } = exchange
     const socket = incoming?.socket ?? outgoing?.socket ?? undefined // a request that was read in part has none
-    const peer = socket?.remoteAddress
-    const isGone = socket ? !peer && hasLostPeer(socket) : incoming?.socket === null
+    const peer = socket?.remoteAddress ?? exchange.peer
+    const isGone = !peer && (socket ? hasLostPeer(socket) : incoming?.socket === null || signal?.aborted)
     if (isGone) return undefined
     const read = (name: string) => fieldText(headerOf(request, name))
+    const forwardedFor = hasNoProxy && !options.trustUnixSocket ? undefined : read('x-forwarded-for')
     let ignored = false
-    const address = addressOf(peer, read('x-forwarded-for'), () => { ignored = true })
+    const address = addressOf(peer, forwardedFor, () => { ignored = !hasNoProxy })
     const defaultKey = header ? fieldKey(header, firstValue(header, read(header), incoming?.rawHeaders), address) : address
     const id = key ? orDefault(await key(request, defaultKey), defaultKey) : defaultKey
-    if ((ignored || address === UNKNOWN) && typeof id === 'string' && id.includes(address)) warnOfSharedKey(limiter, ignored, peer)
-    return id
+    const mayBeShared = (ignored || address === UNKNOWN) && readKey(id).includes(address)
+    return mayBeShared ? { id, shared: { address, peer, forwardedFor: ignored ? forwardedFor : undefined } } : { id }
   }
 
-  const reserve = async (request: Request, exchange: Exchange, id: Key, chosen: Limits) => {
-    const reservation = await limiter.reserve(id, chosen, { cost: typeof cost === 'function' ? await cost(request) : cost })
+  /** Returns the mistake of a request whose key may be that of all clients, or else warns of that. */
+  const examine = ({ id, shared }: Caller, chosen: Limits): Mistake | undefined => {
+    if (!shared || !readLimits(chosen, readKey(id)).some(item => item.id.includes(shared.address))) return undefined
+    const { peer, forwardedFor } = shared
+    if (!knowsProxies && forwardedFor && looksProxied(peer, forwardedFor)) return unlistedProxy(peer)
+    warnOfSharedKey(limiter, forwardedFor !== undefined, peer)
+    return undefined
+  }
+
+  const reserve = async (request: Request, exchange: Exchange, id: Key, chosen: Limits, mistake: Mistake | undefined) => {
+    const estimate = typeof cost === 'function' ? await cost(request) : cost
+    const reservation = await (mistake
+      ? limiter.decideMistaken(readKey(id), chosen, mistake, true, estimate)
+      : limiter.reserve(id, chosen, { cost: estimate }))
     const marked: Marked = request
     marked[RESERVATIONS] = [...(marked[RESERVATIONS] ?? []), reservation]
     if (isOver(exchange)) return undefined
@@ -120,12 +143,16 @@ export function decider<Request extends object>(
   }
 
   return async (request, exchange) => {
-    const id = await identify(request, exchange)
+    const caller = await identify(request, exchange)
     const chosen = typeof limits === 'function' ? await limits(request) : limits
     const exempt = Array.isArray(chosen) && chosen.length === 0
     let decision: Decision | undefined
-    if (id !== undefined || exempt) {
-      decision = await (reserving ? reserve(request, exchange, id ?? UNKNOWN, chosen) : limiter.check(id ?? UNKNOWN, chosen))
+    if (caller || exempt) {
+      const id = caller?.id ?? UNKNOWN
+      const mistake = caller && examine(caller, chosen)
+      if (reserving) decision = await reserve(request, exchange, id, chosen, mistake)
+      else if (mistake) decision = (await limiter.decideMistaken(readKey(id), chosen, mistake, false)).decision
+      else decision = await limiter.check(id, chosen)
     }
     if (decision) (request as Marked)[DECISION] = decision
     if (!decision?.allowed) cancelReservations(request)
@@ -149,6 +176,17 @@ export function asError(thrown: unknown): Error {
 function orDefault(key: OptionalKey, defaultKey: string): Key {
   const isEmpty = key === '' || (ArrayBuffer.isView(key) && key.byteLength === 0)
   return isEmpty ? defaultKey : key ?? defaultKey
+}
+
+function unlistedProxy(peer: string | undefined): Mistake {
+  const [from, setting, example] = addressKey(peer) === UNKNOWN
+    ? ['a peer without an address', 'trustUnixSocket', 'trustUnixSocket: true']
+    : [peer, 'trustedProxies', `trustedProxies: ['${peer?.replace(/^::ffff:(?=.*\.)/, '')}']`]
+  return new Mistake(
+    { code: 'MISCONFIGURED', message: `a request from ${from} has X-Forwarded-For, but the middleware knows no proxy` },
+    `If that is your proxy, give the middleware an option such as { ${example} }. If you have no proxy, give it { trustedProxies: [] }`,
+    'a proxy', `The request came through a proxy that the rate limiter does not know. List it in ${setting}.`,
+  )
 }
 
 function warnOfSharedKey(limiter: Limiter, proxied: boolean, peer: string | undefined): void {

@@ -3,9 +3,8 @@
 //
 // What a full store has refused waits in a second queue with a bound of its own, so that a flood of
 // new callers neither displaces nor delays what the store would take.
-import type { Request } from './connection.js'
-import type { Command } from './resp.js'
 import { waitAtMost } from './deadline.js'
+import { type Debt, DebtQueue, type Delivery } from './debts.js'
 import { closedError, NoRoom, Rejection, StoreError } from './error.js'
 import { type ExitWatcher, watchExit } from './exit.js'
 import { setTimeout } from './timers.js'
@@ -20,23 +19,6 @@ export const MAX_KEPT_CHARGES = 13_000
 /** An outage brings the usage of a check for each caller, which must leave room for the costs that the program reports. */
 export const MAX_KEPT_USAGE = MAX_KEPT_CHARGES * 3 / 4
 
-export type Delivery = Omit<Request, keyof Command>
-
-/** Tokens that the store is to get: the charges for one key, or a settlement. */
-export interface Debt {
-  /** Asks the store something that changes nothing. */
-  probe(delivery: Delivery): Promise<unknown>
-  /** Gives up what can no longer be sent, and reports whether anything is left. */
-  prune(now: number): boolean
-  /** Sends it. After a failure it has itself kept again, or reports itself as dropped. */
-  send(timeoutMs: number): Promise<unknown>
-  /** Forgets the tokens of an account that is reset, and reports whether others are left. */
-  forget(account: string): boolean
-  drop(cause: StoreError): void
-}
-
-type Queue = Map<string, Debt>
-
 export type OnDropped = (name: string, tokens: number, cause: StoreError) => void
 
 export class Outbox implements ExitWatcher {
@@ -44,9 +26,9 @@ export class Outbox implements ExitWatcher {
   readonly timeoutMs: number
   readonly #onDropped: OnDropped
   /** Those that wait for the store to answer. */
-  readonly #waiting: Queue = new Map()
+  readonly #waiting = new DebtQueue()
   /** Those that wait for a full store to have room. */
-  readonly #refused: Queue = new Map()
+  readonly #refused = new DebtQueue()
   /** Those that wait for a reply, each with the end of its wait. */
   readonly #inFlight = new Map<Debt, Promise<void>>()
   #flushDue = false
@@ -60,6 +42,11 @@ export class Outbox implements ExitWatcher {
 
   get isEmpty(): boolean {
     return this.#keptCount + this.#inFlight.size === 0
+  }
+
+  /** Whether debts wait for the store to answer, which a check must not overtake. */
+  get isBehind(): boolean {
+    return this.#waiting.size > 0
   }
 
   get #keptCount(): number {
@@ -114,6 +101,27 @@ export class Outbox implements ExitWatcher {
     this.#update()
   }
 
+  /**
+   * Sends the waiting debts of accounts on one server, so that the next command follows them on its connection.
+   * It returns nothing if there are none. If the server does not serve, it rejects, and they stay.
+   */
+  sendFirst(accounts: string[], delivery: Delivery): Promise<void> | undefined {
+    const [first] = accounts.map(account => this.#waiting.of(account)).find(Boolean)?.values() ?? []
+    const sendAll = () => {
+      // Another call may have sent some meanwhile. What a debt keeps for later is only a refund.
+      for (const [id, debt] of new Map(accounts.flatMap(account => [...this.#waiting.of(account) ?? []]))) {
+        this.#waiting.delete(id)
+        if (debt.prune(Date.now())) debt.send(this.timeoutMs).catch(() => undefined) // it is kept again, or reported
+      }
+      this.#update()
+    }
+    return first?.probe(delivery).then(sendAll, (error: StoreError) => {
+      // The command that waits was not written, so its error must not be an Unanswered or an ErrorReply.
+      if (!(error instanceof Rejection || error instanceof NoRoom)) throw new StoreError(error.code, error.message)
+      sendAll()
+    })
+  }
+
   /** Makes one attempt to send everything, which keeps the process alive. */
   async finish(): Promise<void> {
     const [reachable] = await Promise.all([this.flush(true), waitAtMost(this.timeoutMs, this.#replies())])
@@ -158,19 +166,19 @@ export class Outbox implements ExitWatcher {
     while (this.#inFlight.size > 0) await Promise.all(this.#inFlight.values())
   }
 
-  #queueFor(id: string, cause: StoreError | undefined): Queue {
+  #queueFor(id: string, cause: StoreError | undefined): DebtQueue {
     return cause instanceof NoRoom || this.isRefused(id) ? this.#refused : this.#waiting
   }
 
   /** Tries so many debts, and reports whether any has left the queue. */
-  async #sendBatch(queue: Queue, size: number, last: boolean): Promise<boolean> {
+  async #sendBatch(queue: DebtQueue, size: number, last: boolean): Promise<boolean> {
     const batch: Promise<boolean>[] = []
     for (const [id, debt] of queue) if (batch.push(this.#sendKept(queue, id, debt, last)) === size) break
     return (await Promise.all(batch)).includes(true)
   }
 
   /** Reports whether the debt has left the queue. It stays there, and can grow, until the store answers. */
-  async #sendKept(queue: Queue, id: string, debt: Debt, last: boolean): Promise<boolean> {
+  async #sendKept(queue: DebtQueue, id: string, debt: Debt, last: boolean): Promise<boolean> {
     let failure: StoreError | undefined
     try {
       // The debt itself must not try the store: once it gets no reply, it may be lost.

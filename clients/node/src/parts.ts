@@ -1,5 +1,6 @@
 import type { LocalCounts } from './local.js'
 import type { Log } from './log.js'
+import type { Mistakes } from './mistakes.js'
 import type { Outbox } from './outbox.js'
 import type { Store } from './store.js'
 
@@ -10,4 +11,5 @@ export interface Parts {
   outbox: Outbox
   local: LocalCounts
   log: Log
+  mistakes: Mistakes
 }

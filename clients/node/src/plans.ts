@@ -16,6 +16,10 @@ export interface PolicyLimit {
 /** What a reply said of one policy. An exempt identity has no limits. */
 export interface Terms {
   policy: string
+  /** The policy with its plan, as the call named it. */
+  argument: string
+  /** When the reply came. */
+  at: number
   limits: PolicyLimit[]
   /** The rules of its shadow and unlimited limits, which refuse nothing but take charges. */
   shadows: string[]
@@ -30,7 +34,7 @@ export interface Block {
 }
 
 /** Bounds the plans that are remembered, since a plan may come from a request. */
-const MAX_PLANS = 1000
+export const MAX_PLANS = 1000
 /** Begins the keys of local counts. No prefix of stored keys has braces. */
 const LOCAL_PREFIX = '{}'
 
@@ -38,8 +42,8 @@ export class Plans {
   readonly #local: LocalCounts
   /** For identities with assignments or a ban. */
   readonly #byIdentity: Table<{ terms: Terms; block: Block | undefined }>
-  /** For other identities, by the policy with its plan. */
-  readonly #byPlan = new Table<Terms>(MAX_PLANS, () => 0)
+  /** For other identities, by the policy with its plan. A flood of plans displaces no policy's own limits. */
+  readonly #byPlan = new Table<Terms>(MAX_PLANS, terms => Number(terms.argument === terms.policy))
 
   constructor(local: LocalCounts, maxKeys: number) {
     this.#local = local
@@ -47,15 +51,24 @@ export class Plans {
   }
 
   remember(id: string, item: PolicyItem, terms: Terms, block: Block | undefined): void {
-    if (!terms.assigned) this.#byPlan.set(item.argument, terms)
+    this.rememberPlan(terms)
     if (block ?? terms.assigned) this.#byIdentity.set(keyOf('', id, item.name), { terms, block })
     else if (!this.#byIdentity.isEmpty) this.#byIdentity.delete(keyOf('', id, item.name))
   }
 
-  /** Returns the caller's assignments, or else the call's plan, or else the caller's last one. */
+  rememberPlan(terms: Terms): void {
+    if (!terms.assigned) this.#byPlan.set(terms.argument, terms)
+  }
+
+  /** Returns when a reply last told the limits of a policy with its plan. */
+  toldAt(argument: string): number | undefined {
+    return this.#byPlan.get(argument)?.at
+  }
+
+  /** Returns the caller's assignments, or else the call's plan, the caller's last one, or the policy's own limits. */
   terms(id: string, item: PolicyItem): Terms | undefined {
     const own = this.#own(id, item)?.terms
-    return own?.assigned ? own : this.#byPlan.get(item.argument) ?? own ?? this.#lastPlan(id, item)
+    return own?.assigned ? own : this.#byPlan.get(item.argument) ?? own ?? this.#lastPlan(id, item) ?? this.#byPlan.get(item.name)
   }
 
   blockedUntil(id: string, item: PolicyItem): number {

@@ -2,15 +2,16 @@
 import { DAY_MS } from './calendar.js'
 import type { Charge } from './charges.js'
 import type { Command } from './resp.js'
+import type { Delivery } from './debts.js'
 import { decide, type Decision, type Status } from './decision.js'
 import { NEEDS_RESERVE, StoreError } from './error.js'
 import { type Figures, readFigures, waitOf } from './figures.js'
 import { keyOf, policyIdentity } from './key.js'
 import type { Kind, OnFailure, Waiting } from './kind.js'
+import { Learner } from './learner.js'
 import { type FailureMode, isPolicy, type Item, type LimitItem, type PolicyItem } from './limits.js'
 import { type Counter, statusOf } from './local.js'
 import { memoize } from './memo.js'
-import type { Delivery } from './outbox.js'
 import type { Parts } from './parts.js'
 import { localKey, Plans, type PolicyLimit, policyLimit, type Terms } from './plans.js'
 import { isLong, limitsPlaces, parseRule, type Rule } from './rule.js'
@@ -42,10 +43,14 @@ const MAX_LIMITS_WITH_RULE = 16
 export class Policies implements Kind<PolicyItem> {
   readonly #parts: Parts
   readonly #plans: Plans
+  readonly #learner: Learner
 
   constructor(parts: Parts, maxKeys: number) {
     this.#parts = parts
     this.#plans = new Plans(parts.local, maxKeys)
+    this.#learner = new Learner(parts, this.#plans, (name, argument, [, , , rows]) => {
+      this.#plans.rememberPlan(termsOf({ name, argument }, rows, Date.now()))
+    })
   }
 
   /** Reports whether an outage would have the call refused. */
@@ -68,10 +73,17 @@ export class Policies implements Kind<PolicyItem> {
     if (waiting) args.push('NOBAN') // it tries until it passes, so its refusals must start no ban
     try {
       const reply = await store.send({ command: 'cl.check', args, timeoutMs, signal: waiting?.signal })
-      return this.read(id, items, reply as Reply, false)
+      const decision = this.read(id, items, reply as Reply, false)
+      this.#parts.mistakes.decided(items)
+      return decision
     } catch (error) {
       return onFailure(id, items, error as StoreError, timeoutMs, waiting)
     }
+  }
+
+  /** Learns the limits of policies for which a full store has had no room, and so has told none. */
+  learn(items: Item[], reserving: boolean): void {
+    for (const item of items.filter(isPolicy)) this.#learner.refresh(item, reserving, Date.now())
   }
 
   account({ id, name }: PolicyItem): string {
@@ -169,21 +181,17 @@ export class Policies implements Kind<PolicyItem> {
         if (own[0] === decisiveRow) decisive = status
         continue
       }
-      const assigned = own.length === 0 || own.some(row => row[ASSIGNED])
-      const terms: Terms = { policy: item.name, limits: [], shadows: [], assigned }
+      const terms = termsOf(item, own, now)
       let banMs = 0
+      let next = 0
       for (const row of own) {
-        if (row[SHADOW]) {
-          terms.shadows.push(row[RULE])
-          continue
-        }
+        if (row[SHADOW]) continue
         banMs = Math.max(banMs, row[BAN_MS])
-        const limit = limitOf(row)
+        const limit = terms.limits[next++] as PolicyLimit
         const counter = counterOf(item.id, limit, item.cost)
         const status = readFigures(counter, figuresOf(row), 1)
         this.#parts.local.remember(counter.key, limit.rule, status, charge ? 1 : Math.max(item.cost, 1), now)
         if (row === decisiveRow) decisive = status
-        terms.limits.push(limit)
         statuses.push(status)
       }
       const isBanned = verdict === BLOCKED && !!decisiveRow && own.includes(decisiveRow) && !own.some(hasBlockedCaller)
@@ -191,14 +199,29 @@ export class Policies implements Kind<PolicyItem> {
       if (isBlocked) blocked ??= item
       const until = isBlocked ? now + (wait || Infinity) : banMs && now + banMs
       this.#plans.remember(item.id, item, terms, until ? { until, isBan: isBanned || !isBlocked } : undefined)
+      if (terms.assigned || item.argument !== item.name) {
+        // An exempt caller's reply has no limits. It can be for places only if it answers triples.
+        this.#learner.refresh(item, own[0] ? limitsPlaces(own[0][RULE]) : readRule !== undefined, now)
+      }
     }
     if (blocked) return decide(id, [blockOf(blocked, 'store', wait)])
     // The wait for a place is shorter than the store says, so another limit may have the longest.
-    if (decisive?.exceeded && limitsPlaces(decisive.rule)) return decide(id, statuses)
+    // Older servers also name a place that they have granted.
+    if (decisive && limitsPlaces(decisive.rule)) return decide(id, statuses)
     const decision = decide(id, statuses, undefined, decisive)
     if (decision.overLimit) decision.retryAfterMs = wait
     return decision
   }
+}
+
+function termsOf({ name, argument }: Pick<PolicyItem, 'name' | 'argument'>, rows: LimitReply[], at: number): Terms {
+  const terms: Terms = { policy: name, argument, at, limits: [], shadows: [], assigned: rows.length === 0 }
+  for (const row of rows) {
+    if (row[ASSIGNED]) terms.assigned = true
+    if (row[SHADOW]) terms.shadows.push(row[RULE])
+    else terms.limits.push(limitOf(row))
+  }
+  return terms
 }
 
 function figuresOf(row: LimitReply): Figures {

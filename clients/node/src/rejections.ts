@@ -26,6 +26,12 @@ export class Rejections {
     return Boolean(name)
   }
 
+  /** Has the next call ask the store about the policies whose mistakes would refuse it, so that a fix works at once. */
+  retryMistakes(items: Item[]): void {
+    if (this.#known.isEmpty) return
+    for (const item of items) if (isPolicy(item) && item.fail !== 'open' && this.#parts.mistakes.of(item)) this.#known.delete(item.name)
+  }
+
   /** Returns the error that the store has for it. A probe checks that now and then, and nobody waits. */
   of(item: Item, reserving: boolean): StoreError | undefined {
     const known = this.#known.isEmpty || !isPolicy(item) ? undefined : this.#known.get(item.name)

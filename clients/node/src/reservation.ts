@@ -99,7 +99,7 @@ class Ledger {
       const before = this.#reported.get(item) ?? 0
       this.#reported.set(item, this.#settled ? Math.max(before, total) : total)
       // A handler can go on after its client has hung up.
-      if (!this.#settled || !this.#outcome.decision.allowed) continue
+      if (!this.#settled || this.#outcome.steps.length === 0) continue
       const missing = total - Math.max(before, this.#settled.get(item) ?? 0)
       if (missing > 0) this.#sent = this.#owner.chargeLate(item, missing)
     }

@@ -1,6 +1,6 @@
 // The Redis protocol: a writer of commands, and an incremental parser of replies in RESP2 and RESP3.
 import { Buffer } from 'node:buffer'
-import { ReplyError } from './error.js'
+import { InvalidReply, ReplyError } from './error.js'
 
 /** Far above CLUSTER SLOTS, the longest reply that is asked for. */
 export const MAX_REPLY_BYTES = 16 << 20
@@ -30,6 +30,8 @@ const enum Type {
   Attribute = 124, // |
   Push = 62, // >
 }
+
+const TYPES = Buffer.from(':+-$!=_#,(*~%|>')
 
 export interface Command {
   command: string
@@ -104,7 +106,9 @@ export class Parser {
     while (to < end && data[to] !== CR) to++
     if (to - from > MAX_STRING_BYTES) throw invalid('a line is too long')
     let next = to + 2
-    if (next > end) return start
+    if (next > end && TYPES.includes(type)) return start
+    // Another protocol may never send the end of a line.
+    if (next > end) throw unknownType(type)
     if (data[to + 1] !== LF) throw invalid('a line lacks its end')
 
     let value: unknown
@@ -143,7 +147,7 @@ export class Parser {
         value = null
         break
       default:
-        throw invalid(`a value begins with the byte ${data[start]}`)
+        throw unknownType(type)
     }
     this.#count(next - start)
     this.#add(type, value)
@@ -227,6 +231,10 @@ function readText(data: Buffer, from: number, to: number): string {
   return text
 }
 
+function unknownType(byte: number): Error {
+  return invalid(`a value begins with the byte ${byte}`)
+}
+
 function invalid(fault: string): Error {
-  return new Error(`the reply is not valid RESP: ${fault}`)
+  return new InvalidReply(`the reply is not valid RESP: ${fault}`)
 }

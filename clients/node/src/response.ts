@@ -1,6 +1,7 @@
-// The headers and bodies of the Go package httplimit. The RateLimit fields follow draft 10 of the
-// IETF's specification.
-import { type Decision, hasFigures, mostPressing, type Status } from './decision.js'
+// The headers and bodies of the Go package httplimit. The RateLimit fields satisfy drafts 10 and 12
+// of the IETF's specification.
+import { type Decision, hasFigures, type Status } from './decision.js'
+import type { Mistake } from './error.js'
 import { percentEncode } from './key.js'
 import { memoize } from './memo.js'
 import { limitsPlaces, parseRule } from './rule.js'
@@ -9,6 +10,9 @@ const PROBLEM_TYPES = 'https://iana.org/assignments/http-problem-types#'
 /** The largest integer of a structured field. */
 const MAX_INTEGER = 999_999_999_999_999
 const MAX_JITTER_MS = 30_000
+/** After a longer wait, a client's SDK is told to fail rather than to sleep. */
+const MAX_RETRY_MS = 60_000
+const PLACES = ';qu="concurrent-requests"'
 const JSON_RANGES = ['*/*', 'application/*', 'application/json', 'application/problem+json']
 
 /** The value of a header as frameworks give it. An array has the lines of a repeated one. */
@@ -20,33 +24,36 @@ export function fieldText(value: FieldValue): string | undefined {
 
 /**
  * Returns the header fields for a decision. read gives those that the response already has from
- * another decision or limiter: the lists are extended, and the X-RateLimit fields show the tighter limit.
+ * another decision or limiter: the lists are merged, and the X-RateLimit fields show the tighter limit.
  */
 export function responseHeaders(
   decision: Decision, read: (name: string) => FieldValue = () => undefined,
 ): Record<string, string> {
   const earlier = (name: string) => fieldText(read(name))
-  const headers: Record<string, string> = {}, now = Date.now(), { decisive } = decision, limits = onePerName(decision.limits)
+  const headers: Record<string, string> = {}, now = Date.now(), { decisive } = decision
+  const earlierPolicies = earlier('RateLimit-Policy'), earlierQuotas = earlier('RateLimit')
   if (!decision.allowed) headers['Cache-Control'] = 'no-store'
   if (decision.retryAfterMs > 0) {
     // The request may have taken the last token of an earlier decision's limit.
-    const items = [...(earlier('RateLimit') ?? '').matchAll(/"(?:[^"\\]|\\.)*"(?:; *r=0; *t=(\d+))?/g)]
-    headers['Retry-After'] = `${Math.max(retryAfter(decision), ...items.map(item => Number(item[1] ?? 0)))}`
+    const waits = itemsOf(earlierQuotas).map(item => 1000 * Number(/"; *r=0; *t=(\d+)[^"]*$/.exec(item)?.[1] ?? 0))
+    const leastMs = Math.max(...decision.limits.filter(status => status.exceeded && hasFigures(status)).map(untilMoreTokens), ...waits)
+    headers['Retry-After'] = `${Math.ceil(Math.max(withJitter(decision.retryAfterMs), leastMs) / 1000)}`
+    if (Math.max(decision.retryAfterMs, ...waits) > MAX_RETRY_MS) headers['X-Should-Retry'] = 'false'
+  } else if (decision.overLimit) {
+    headers['X-Should-Retry'] = 'false'
   }
-  let policies = '', quotas = ''
-  for (const status of limits) {
-    if (status.rule) policies = joined(policies, policyItem(status, now))
-    if (hasFigures(status)) quotas = joined(quotas, quotaItem(status))
+
+  let policies = earlierPolicies ?? '', quotas = earlierQuotas ?? ''
+  for (const status of onePerName(decision.limits)) {
+    if (!status.rule || isOutranked(status, earlierQuotas)) continue
+    policies = withItem(policies, status, policyItem(status, now), earlierPolicies)
+    quotas = withItem(quotas, status, hasFigures(status) ? quotaItem(status) : '', earlierQuotas)
   }
-  policies &&= extended(earlier('RateLimit-Policy'), policies)
-  quotas &&= extended(earlier('RateLimit'), quotas)
-  if (policies) headers['RateLimit-Policy'] = policies
-  if (quotas) headers['RateLimit'] = quotas
+  if (policies && policies !== earlierPolicies) headers['RateLimit-Policy'] = policies
+  if (quotas && quotas !== earlierQuotas) headers['RateLimit'] = quotas
   if (!decisive || !hasFigures(decisive)) return headers
 
-  const remaining = earlier('X-RateLimit-Remaining')
-  const shown = remaining === undefined ? NaN : Number(remaining) / Number(earlier('X-RateLimit-Limit'))
-  if (decisive.exceeded || !(decisive.remaining / decisive.limit >= shown)) {
+  if (decisive.exceeded || isTighter(decisive, earlier)) {
     // A window ends on a whole second, and resetAfterMs is rounded up already.
     const { algorithm } = parseRule(decisive.rule)
     const round = algorithm === 'window' || algorithm === 'sliding' ? Math.round : Math.ceil
@@ -57,13 +64,38 @@ export function responseHeaders(
   return headers
 }
 
-function joined(list: string, items: string): string {
-  return list ? `${list}, ${items}` : items
+/** Reports whether a limit that allows the request is to replace the earlier X-RateLimit fields. Any quota comes before a place. */
+function isTighter({ rule, remaining, limit }: Status, earlier: (name: string) => string | undefined): boolean {
+  const shown = earlier('X-RateLimit-Remaining')
+  if (shown === undefined) return true
+  const showsPlaces = earlier('X-RateLimit-Reset') === undefined && (earlier('RateLimit-Policy')?.includes(PLACES) ?? false)
+  if (showsPlaces !== limitsPlaces(rule)) return showsPlaces
+  return !(remaining / limit >= Number(shown) / Number(earlier('X-RateLimit-Limit')))
 }
 
-/** Returns a list with more items, or nothing for the dictionary of draft 7, which an item would spoil. */
-function extended(list: string | undefined, items: string): string {
-  return list && /^[\w-]+=/.test(list) ? '' : joined(list ?? '', items)
+function itemsOf(list: string | undefined): string[] {
+  return list?.match(/(?:"(?:[^"\\]|\\.)*"|[^,"])+/g)?.map(item => item.trim()) ?? []
+}
+
+function isItemFor({ name }: Status, item: string): boolean {
+  return item.toLowerCase().startsWith(folded(name))
+}
+
+/** Reports whether the earlier RateLimit field has a limit of this name, which is to stay in both lists. */
+function isOutranked(status: Status, quotas: string | undefined): boolean {
+  const namesake = quotas && itemsOf(quotas).find(item => isItemFor(status, item))
+  if (!namesake || status.exceeded) return false
+  return !hasFigures(status) || Number(/; *r=(\d+)[^"]*$/.exec(namesake)?.[1]) < status.remaining
+}
+
+/** Adds a limit's item to a list, in the place of a namesake. earlier is the part that another decision has written. */
+function withItem(list: string, status: Status, item: string, earlier: string | undefined): string {
+  if (!item || (earlier && /^[\w-]+=/.test(earlier))) return list // an item would spoil the dictionary of draft 7
+  if (!earlier) return list ? `${list}, ${item}` : item
+  const items = itemsOf(list)
+  const at = items.findIndex(other => isItemFor(status, other))
+  items[at < 0 ? items.length : at] = item
+  return items.join(', ')
 }
 
 export interface Refusal {
@@ -75,15 +107,16 @@ export interface Refusal {
 }
 
 /** Returns the response for a decision that is not allowed: a problem of RFC 9457, or plain text. */
-export function refusal({ overLimit, limits, decisive }: Decision, accept: string | undefined): Refusal {
+export function refusal({ overLimit, limits, decisive, error }: Decision, accept: string | undefined): Refusal {
   const [status, type, title] = overLimit
     ? [429, 'quota-exceeded', 'Quota Exceeded'] as const
     : [503, 'temporary-reduced-capacity', 'Temporary Reduced Capacity'] as const
-  const violated = onePerName(limits).filter(s => (overLimit ? s.exceeded : s.source === 'fail_closed')).map(s => publicName(s.name))
-  const problem = { type: PROBLEM_TYPES + type, title, status, 'violated-policies': violated }
+  const violated = onePerName(limits.filter(s => (overLimit ? s.exceeded : s.source === 'fail_closed'))).map(s => publicName(s.name))
+  const detail = overLimit ? undefined : (error as Partial<Mistake> | undefined)?.detail
+  const problem = { type: PROBLEM_TYPES + type, title, status, detail, 'violated-policies': violated }
   const [contentType, text] = acceptsJson(accept)
     ? ['application/problem+json', JSON.stringify(problem)]
-    : ['text/plain; charset=utf-8', title]
+    : ['text/plain; charset=utf-8', detail ?? title]
   const stale = decisive && hasFigures(decisive) && !hasReset(decisive) ? ['X-RateLimit-Reset'] : []
   return { status, headers: { 'Content-Type': contentType, 'X-Content-Type-Options': 'nosniff' }, body: `${text}\n`, stale }
 }
@@ -99,11 +132,24 @@ function acceptsJson(accept: string | undefined): boolean {
   return accepts
 }
 
-/** A name must stand for one quota, and a caller's key may be a secret. So of several callers, the tightest shows. */
+/**
+ * A name must stand for one quota, in any case, and a caller's key may be a secret. So of limits with one
+ * name, the one that refuses shows in the place of the first, or else the last of those with the fewest tokens.
+ */
 function onePerName(limits: Status[]): Status[] {
-  if (limits.every(({ key }) => key === limits[0]?.key)) return limits
-  return limits.filter(({ name, key }) => mostPressing(limits.filter(other => other.name === name))?.key === key)
+  if (limits.length < 2) return limits
+  const rank = (status: Status) => (status.exceeded ? 2 : Number(hasFigures(status)))
+  const kept: Status[] = []
+  for (const status of limits) {
+    const at = kept.findIndex(({ name }) => name.length === status.name.length && folded(name) === folded(status.name))
+    const other = kept[at]
+    if (!other) kept.push(status)
+    else if ((rank(status) - rank(other) || other.remaining - status.remaining) >= 0) kept[at] = status
+  }
+  return kept
 }
+
+const folded = memoize(name => quotedName(name).toLowerCase())
 
 /** Places come back when requests end, and nobody knows when that is. */
 function hasReset({ limit, rule }: Status): boolean {
@@ -118,7 +164,7 @@ const quotedName = memoize(name => JSON.stringify(publicName(name)))
 
 function policyItem(status: Status, now: number): string {
   const name = quotedName(status.name)
-  if (limitsPlaces(status.rule)) return `${name};q=${status.limit};qu="concurrent-requests"`
+  if (limitsPlaces(status.rule)) return `${name};q=${status.limit}${PLACES}`
   const { count, calendar } = parseRule(status.rule), period = calendar?.periodAt(now)
   return name + (period ? rateParameters(count, period.end - period.start) : fixedRateParameters(status.rule))
 }
@@ -132,15 +178,14 @@ const fixedRateParameters = memoize(rule => rateParameters(parseRule(rule).count
 
 function quotaItem(status: Status): string {
   const wait = Math.ceil(untilMoreTokens(status) / 1000)
-  const item = `${quotedName(status.name)};r=${Math.min(status.remaining, MAX_INTEGER)}`
-  return wait > 0 ? `${item};t=${wait}` : item
+  const name = quotedName(status.name), left = Math.min(status.remaining, MAX_INTEGER)
+  // Draft 12 has renamed r to a, and t to w.
+  return wait > 0 ? `${name};r=${left};t=${wait};a=${left};w=${wait}` : `${name};r=${left};a=${left}`
 }
 
 /** Jitter keeps clients that were refused together from returning together. It only adds. */
-function retryAfter({ retryAfterMs, limits }: Decision): number {
-  const jitter = Math.random() * Math.min(Math.max(1000, retryAfterMs / 5), MAX_JITTER_MS)
-  const waits = limits.filter(status => status.exceeded && hasFigures(status)).map(untilMoreTokens)
-  return Math.ceil(Math.max(retryAfterMs + jitter, ...waits) / 1000)
+function withJitter(waitMs: number): number {
+  return waitMs + Math.random() * Math.min(Math.max(1000, waitMs / 5), MAX_JITTER_MS)
 }
 
 /** Returns the milliseconds until remaining grows, or 0 if the limit is full. */

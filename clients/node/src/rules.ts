@@ -53,6 +53,7 @@ export class Rules implements Kind<LimitItem> {
         if (item.fail === 'local') this.#parts.local.remember(keys[i] as string, item.rule, status, item.cost, now)
         return status
       })
+      this.#parts.mistakes.decided(items)
       return decide(id, statuses, undefined, statuses[decisive])
     } catch (error) {
       return onFailure(id, items, error as StoreError, timeoutMs, waiting)

@@ -1,7 +1,8 @@
 // Sends CL.SETTLE until the store has answered. Its ticket makes it safe to repeat. Times are Unix
 // milliseconds.
+import type { Debt, Delivery } from './debts.js'
 import { lacksCommand, rejectedPolicy, Rejection, StoreError, Unanswered } from './error.js'
-import type { Outbox, Debt, Delivery } from './outbox.js'
+import type { Outbox } from './outbox.js'
 import type { Store } from './store.js'
 
 /** With a cost of 0, it lets a triple name a caller and change nothing. */
@@ -52,6 +53,10 @@ export class Settlement implements Debt {
     this.#ticket = ticket
     this.#entries = entries
     this.#at = at
+  }
+
+  get accounts(): string[] {
+    return this.#entries.map(entry => entry.account)
   }
 
   /** HELLO needs no permission. */

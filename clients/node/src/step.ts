@@ -75,15 +75,17 @@ export class Step {
 
   /** Sends CL.MCHECK, which nothing can take back. It rejects if the store fails. */
   async mcheck(store: Store): Promise<Decision> {
-    const { accounts, id } = this.#call
+    const { parts, accounts, id } = this.#call
     const args = accounts.triples(this.#items)
     const reply = await this.#send(store, { command: 'cl.mcheck', args }, args[0])
-    return this.#answered('ended', accounts.readTriples(id, this.#items, reply, false))
+    const decision = this.#answered('ended', accounts.readTriples(id, this.#items, reply, false))
+    parts.mistakes.decided(this.#items)
+    return decision
   }
 
   /** Sends CL.RESERVE. It rejects if the store fails. */
   async reserve(store: Store): Promise<Decision> {
-    const { accounts, id, reserving } = this.#call
+    const { parts, accounts, id, reserving } = this.#call
     this.#ticket = reserving ? newTicket() : newTicket(this.#askedAt + CHECK_TTL_MS)
     const triples = accounts.triples(this.#items)
     const args = [this.#ticket.name, `${reserving ? RESERVATION_TTL_MS : CHECK_TTL_MS}`, ...triples]
@@ -100,8 +102,8 @@ export class Step {
     this.#state = 'unconfirmed' // should the reply be unreadable
     const decision = this.#answered('open', accounts.readTriples(id, this.#items, reply, false))
     const leaseMs = shortestLease(reply)
-    if (leaseMs === Infinity) return decision
-    if (reserving) {
+    if (reserving || leaseMs === Infinity) {
+      parts.mistakes.decided(this.#items)
       this.#renew(leaseMs)
       return decision
     }
@@ -140,7 +142,7 @@ export class Step {
    * the promise, which resolves after the first attempt to send it.
    */
   async settle(costOf: (item: Item) => number): Promise<void> {
-    const { store, local } = this.#call.parts
+    const { store, local, outbox, mistakes } = this.#call.parts
     const state = this.#state
     if (state === 'ended') return
     this.#state = 'ended'
@@ -151,7 +153,11 @@ export class Step {
     const now = Date.now()
     const freed = this.renewal?.end(this.#call.timeoutMs)
     if (state === 'unsent') {
-      for (const item of this.#items) this.#keep(store, item, costOf(item), now)
+      for (const item of this.#items) {
+        const mistake = mistakes.of(item)
+        if (mistake) outbox.report(item.name, this.#bookable(item, costOf(item), now), mistake)
+        else this.#keep(store, item, costOf(item), now)
+      }
     } else if (!this.#ticket || now >= this.#ticket.endsAt) {
       await Promise.all(this.#items.map(item => this.#settlePlainly(store, item, costOf(item), now)))
     } else {
@@ -161,9 +167,10 @@ export class Step {
   }
 
   #send(store: Store, { command, args }: Command, key: string | Buffer | undefined): Promise<Reply> {
-    const { timeoutMs, waiting } = this.#call
+    const { accounts, timeoutMs, waiting } = this.#call
     if (waiting && this.#items.some(isPolicy)) args = [...args, 'NOBAN']
-    return store.send({ command, args, key, timeoutMs, signal: waiting?.signal }) as Promise<Reply>
+    const send = (leftMs: number) => store.send({ command, args, key, timeoutMs: leftMs, signal: waiting?.signal }) as Promise<Reply>
+    return accounts.catchUp(this.#items, timeoutMs, waiting)?.then(send) ?? send(timeoutMs)
   }
 
   #answered(state: State, decision: Decision): Decision {

@@ -78,7 +78,7 @@ export class Store {
     if (this.#paused) this.#resume()
     if (this.#starting) await this.#starting
     // Only a call logs this, and never a timer, since Jest fails a run for a line that comes after its tests.
-    if (this.#failure && !request.background && !this.#closed) this.#log.deref()?.unreachable(this.#failure)
+    if (this.#failure && !request.background && !this.#closed && !this.login.rejection) this.#log.deref()?.unreachable(this.#failure)
     if (this.#relocating) await this.#awaitMaster(request)
     const key = request.key ?? request.args[0] ?? '', giveUpAt = performance.now() + request.timeoutMs
     for (let address = this.#masterOf(key), redirects = 0; ;) {
@@ -306,8 +306,8 @@ export class Store {
         db: isSentinel ? 0 : target.db, timeoutMs: this.#timeoutMs, connectTimeoutMs: this.#connectTimeoutMs,
         onLost: () => this.#onLost(address),
         onWritten: this.#onWritten,
-        onLogin: rejection => {
-          if (rejection) this.login.rejected(rejection)
+        onLogin: (rejection, remedy) => {
+          if (rejection) this.login.rejected(rejection, remedy)
           else if (!isSentinel) this.login.worked()
         },
       })

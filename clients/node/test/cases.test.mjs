@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { addressKey } from 'cellserver'
-import { clientKeys } from '../dist/address.js'
+import { clientKeys, looksProxied } from '../dist/address.js'
 import { decide } from '../dist/decision.js'
 import { fieldKey } from '../dist/field.js'
 import { storedKey } from '../dist/key.js'
@@ -78,6 +78,10 @@ test('addresses', () => {
   for (const network of ['0.0.0.0/0', '10.0.0.0/0', '::/0', '2001:db8::/00', '::ffff:0:0/96', '::ffff:10.0.0.0/96']) {
     assert.throws(() => clientKeys({ trustedProxies: ['10.0.0.0/8', network] }), /choose its own address.*trustUnixSocket/, network)
   }
+})
+
+test('proxies that nobody has listed', () => {
+  for (const c of cases.addresses.unlisted) assert.equal(looksProxied(c.peer, c.forwarded_for.join(', ')), c.unlisted, JSON.stringify(c))
 })
 
 test('responses', t => {

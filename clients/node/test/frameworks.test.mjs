@@ -39,7 +39,7 @@ describe('frameworks', { concurrency: true }, () => {
 
     await t.test('sets the headers, and refuses with a problem', async () => {
       const [first, , third] = await inTurn(3, () => get('/two'))
-      assert.deepEqual([first.status, first.text, first.headers.ratelimit], [200, '127.0.0.1', '"two";r=1;t=43200'])
+      assert.deepEqual([first.status, first.text, first.headers.ratelimit], [200, '127.0.0.1', '"two";r=1;t=43200;a=1;w=43200'])
       const { headers } = third
       assert.deepEqual(
         [third.status, headers['content-type'], headers['cache-control'], headers['ratelimit-policy'], headers['x-ratelimit-remaining']],
@@ -60,7 +60,7 @@ describe('frameworks', { concurrency: true }, () => {
       const { status, headers } = await get('/off')
       assert.deepEqual(
         [status, headers.ratelimit, headers['x-ratelimit-limit'], headers['x-ratelimit-reset'], headers['retry-after']],
-        [429, '"before";r=1;t=43200, "off";r=0', '0', undefined, undefined])
+        [429, '"before";r=1;t=43200;a=1;w=43200, "off";r=0;a=0', '0', undefined, undefined])
       const free = await get('/unlimited')
       assert.deepEqual([free.status, Object.keys(free.headers).filter(name => name.includes('ratelimit'))], [200, []])
     })
@@ -86,7 +86,7 @@ describe('frameworks', { concurrency: true }, () => {
     })
 
     await t.test('shows a policy, and of a block only its end', async () => {
-      assert.match((await get('/policy')).headers.ratelimit, /^"api\/minute";r=19;t=1, "api\/month";r=9999;t=\d+$/)
+      assert.match((await get('/policy')).headers.ratelimit, /^"api\/minute";r=19;t=1;a=19;w=1, "api\/month";r=9999;t=\d+;a=9999;w=\d+$/)
       await store.cli('CL.ASSIGN', 'acme', 'BLOCK', 'EX', 3600)
       const { status, headers, text } = await get('/policy')
       assert.deepEqual([status, headers['retry-after'] > 3000, JSON.parse(text)['violated-policies']], [429, true, ['api']])

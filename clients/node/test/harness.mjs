@@ -1,7 +1,7 @@
 // Real servers for the tests. Everything listens on loopback, and ends with its test.
 import { execFile, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import http from 'node:http'
 import net from 'node:net'
 import { tmpdir } from 'node:os'
@@ -114,6 +114,32 @@ export async function startServer(t, args = [], port) {
   const server = { ...started, port, address: `127.0.0.1:${port}`, url: `redis://127.0.0.1:${port}`, cli: cli(port) }
   await until(async () => !(await server.cli('PING')).startsWith('LOADING'))
   return server
+}
+
+/** Starts a server that also has a TLS port, with a self-signed certificate for localhost. */
+export async function startTlsServer(t, args = []) {
+  const cert = join(folder(), 'cert'), key = join(folder(), 'key'), tlsPort = await freePort()
+  await run('openssl', ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-subj', '/CN=test',
+    '-addext', 'subjectAltName=DNS:localhost', '-out', cert, '-keyout', key])
+  const server = await startServer(t, ['--tls-port', tlsPort, '--tls-cert-file', cert, '--tls-key-file', key, '--tls-ca-cert-file', cert, ...args])
+  return { ...server, tlsPort, tls: { ca: readFileSync(cert), cert: readFileSync(cert), key: readFileSync(key) } }
+}
+
+/** Returns the path of a program. Without it, the test is skipped, or fails if CELLSERVER_REQUIRE_TOOLS is set. */
+export function findProgram(t, name) {
+  const path = [...process.env.PATH.split(':'), '/usr/sbin'].map(each => join(each, name)).find(each => existsSync(each))
+  if (!path && process.env.CELLSERVER_REQUIRE_TOOLS) throw new Error(`${name} is not on the PATH`)
+  if (!path) t.skip(`${name} is not on the PATH`)
+  return path
+}
+
+/** Starts the nginx of clients/testdata before an application, and returns its port. */
+export async function startNginx(t, nginx, applicationPort) {
+  const dir = folder(), file = join(dir, 'nginx.conf'), port = await freePort()
+  const template = readFileSync(join(root, 'clients/testdata/nginx.conf'), 'utf8')
+  writeFileSync(file, template.replace('{port}', port).replace('{application_port}', applicationPort))
+  await startProcess(t, port, nginx, ['-p', dir, '-c', file, '-e', 'stderr'])
+  return port
 }
 
 /** Starts a master, its replica and a Sentinel. lines are more of the Sentinel's configuration. */

@@ -215,10 +215,10 @@ describe('one framework', { concurrency: true }, () => {
       app.get('/after', ours('after'), theirs('draft-8', 'a'), ok)
       const port = await listen(t, http.createServer(app))
       for (const [path, field] of Object.entries({
-        '/8': /^"a"; r=6; t=\d+, "b"; r=0; t=\d+, "8";r=0;t=\d+$/,
+        '/8': /^"a"; r=6; t=\d+, "b"; r=0; t=\d+, "8";r=0;t=\d+;a=0;w=\d+$/,
         '/7': /^limit=9, remaining=6, reset=\d+$/,
-        '/6': /^"6";r=0;t=\d+$/,
-        '/after': /^"after";r=0;t=\d+$/,
+        '/6': /^"6";r=0;t=\d+;a=0;w=\d+$/,
+        '/after': /^"after";r=0;t=\d+;a=0;w=\d+$/,
       })) {
         const responses = await inTurn(3, () => request(port, path))
         const { headers } = responses[2]
@@ -304,7 +304,7 @@ describe('one framework', { concurrency: true }, () => {
     app.get('/usual', forHono(limiter, none, { onRefusal: () => {} }))
     for (const [path, status] of Object.entries({ '/redirect': 302, '/thrown': 418, '/usual': 429 })) {
       const response = await app.request(path)
-      assert.deepEqual([response.status, response.headers.get('ratelimit')], [status, '"theirs";r=5, "none";r=0'])
+      assert.deepEqual([response.status, response.headers.get('ratelimit')], [status, '"theirs";r=5, "none";r=0;a=0'])
     }
   })
 

@@ -52,6 +52,8 @@ class FakeStore {
   }
 
   async #answer({ command, args }) {
+    const nobody = args.findIndex(arg => `${arg}`.endsWith(':cellserver-nobody'))
+    if (nobody >= 0) return this.replies[this.state.nobody?.[args[nobody + 1]]] ?? Promise.reject({ name: 'ReplyError', message: 'NOPERM no' })
     const ofTriples = /^cl\.(mcheck|reserve|settle)$/.test(command)
     const [, words, ago] = /^(.*?)(?: ago (\d+))?$/.exec([command, ...args].join(' ').toLowerCase())
     const error = ofTriples && this.state.no_tickets ? `ERR unknown command '${command}'` : this.state.error
@@ -108,7 +110,8 @@ function player(t, localShare, limits = file.limits, replies = file.replies) {
       await nextTurn()
       if (step.store === 'up') await uses.flatMap(use => use.calls)[0]?.this.flush() // as its timer would
     },
-    advance_ms(step) {
+    async advance_ms(step) {
+      await nextTurn()
       now += step.advance_ms
     },
     async check(step, key, given) {

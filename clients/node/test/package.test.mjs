@@ -229,7 +229,7 @@ test('the packed package', { concurrency: 3 }, async t => {
     ...['first', 'readme'].map(name => t.test(`runs the example "${name}"`, async t => {
       const { store, port } = await serve(t, name)
       const { text, headers } = await request(port)
-      assert.deepEqual([text, headers.ratelimit], ['hello', '"api";r=19;t=1'])
+      assert.deepEqual([text, headers.ratelimit], ['hello', '"api";r=19;t=1;a=19;w=1'])
       await useUp(store)
       assert.equal((await request(port)).status, 429)
     })),
@@ -290,7 +290,7 @@ test('the packed package', { concurrency: 3 }, async t => {
 
       const { text, headers } = await post('whole')
       assert.equal(text, 'ab')
-      assert.match(headers.ratelimit, /^"api\/minute";r=19;.*"streams\/open";r=4, "tokens\/month";r=998000;/)
+      assert.match(headers.ratelimit, /^"api\/minute";r=19;.*"streams\/open";r=4;a=4, "tokens\/month";r=998000;/)
       await settlesAt('whole', 2800)
       await store.cli('CL.CHARGE', 'poor', 'tokens', 999_000)
       assert.deepEqual([(await post('poor')).status, await usage(store, 'poor')], [429, [999_000, 0]])

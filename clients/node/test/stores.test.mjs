@@ -2,13 +2,12 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
 import net from 'node:net'
 import { join } from 'node:path'
 import { describe, test } from 'node:test'
 import { slotOf } from '../dist/topology.js'
 import {
-  connected, countAllowed, folder, freePort, inSync, newLimiter, policies, root, run, startSentinel, startServer, times, until,
+  connected, countAllowed, folder, freePort, inSync, newLimiter, policies, root, run, startSentinel, startServer, startTlsServer, times, until,
   usedOf,
 } from './harness.mjs'
 
@@ -55,13 +54,8 @@ describe('stores', { concurrency: true }, () => {
   })
 
   test('TLS checks the certificate, also of a node that is announced by its address', async t => {
-    const cert = join(folder(), 'cert'), key = join(folder(), 'key'), port = await freePort()
-    await run('openssl', ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-subj', '/CN=test',
-      '-addext', 'subjectAltName=DNS:localhost', '-out', cert, '-keyout', key])
-    const server = await startServer(t, ['--tls-port', port, '--tls-cert-file', cert, '--tls-key-file', key, '--tls-ca-cert-file', cert,
-      '--cluster-enabled', 'yes', '--tls-cluster', 'yes'])
-    await server.cli('CLUSTER', 'ADDSLOTSRANGE', 0, 16383)
-    const tls = { ca: readFileSync(cert), cert: readFileSync(cert), key: readFileSync(key) }
+    const { cli, tls, tlsPort: port } = await startTlsServer(t, ['--cluster-enabled', 'yes', '--tls-cluster', 'yes'])
+    await cli('CLUSTER', 'ADDSLOTSRANGE', 0, 16383)
     await connected(newLimiter(t, `rediss://localhost:${port}`, { tls }))
     const failure = async (url, options) => (await newLimiter(t, url, options).check('a', limit)).error.code
     assert.equal(await failure(`rediss://localhost:${port}`), 'DEPTH_ZERO_SELF_SIGNED_CERT')
