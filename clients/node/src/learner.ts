@@ -6,7 +6,6 @@ import { policyIdentity } from './key.js'
 import type { PolicyItem } from './limits.js'
 import type { Parts } from './parts.js'
 import { MAX_PLANS, type Plans } from './plans.js'
-import type { Reply } from './policies.js'
 import { Table } from './table.js'
 
 /** Makes a caller without assignments, which still fits the ACL key patterns of the real one. */
@@ -16,16 +15,18 @@ const CURRENT_MS = 1000
 /** How long a policy is left alone after NOPERM. */
 const DENIED_MS = 60_000
 
+type OnReply = (policy: string, argument: string, reply: unknown) => void
+
 export class Learner {
   readonly #parts: Parts
   readonly #plans: Plans
-  readonly #onReply: (policy: string, argument: string, reply: Reply) => void
+  readonly #onReply: OnReply
   /** By the policy with its plan. */
   readonly #askedAt = new Table<number>(MAX_PLANS, at => at)
   /** By the policy. */
   readonly #deniedAt = new Table<number>(MAX_PLANS, at => at)
 
-  constructor(parts: Parts, plans: Plans, onReply: (policy: string, argument: string, reply: Reply) => void) {
+  constructor(parts: Parts, plans: Plans, onReply: OnReply) {
     this.#parts = parts
     this.#plans = plans
     this.#onReply = onReply
@@ -48,7 +49,7 @@ export class Learner {
     const command = bySettle ? { command: 'cl.settle', args: [randomUUID(), '1', '0', ...triple] } : { command: 'cl.charge', args: triple }
     const { store, outbox: { timeoutMs } } = this.#parts
     store?.send({ ...command, key: triple[0], timeoutMs, background: true, probes: 'never', optional: true })
-      .then(reply => { this.#onReply(name, argument, reply as Reply) })
+      .then(reply => { this.#onReply(name, argument, reply) })
       .catch((error: unknown) => { if ((error as StoreError).code === 'NOPERM') this.#deniedAt.set(name, Date.now()) })
   }
 }

@@ -48,7 +48,8 @@ export class Policies implements Kind<PolicyItem> {
   constructor(parts: Parts, maxKeys: number) {
     this.#parts = parts
     this.#plans = new Plans(parts.local, maxKeys)
-    this.#learner = new Learner(parts, this.#plans, (name, argument, [, , , rows]) => {
+    this.#learner = new Learner(parts, this.#plans, (name, argument, reply) => {
+      const [, , , rows] = reply as Reply
       this.#plans.rememberPlan(termsOf({ name, argument }, rows, Date.now()))
     })
   }

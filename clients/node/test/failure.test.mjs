@@ -136,7 +136,7 @@ describe('a failing store', { concurrency: true }, () => {
       const limiter = newLimiter(t, `redis://${url.replace('HOST', server.address)}`)
       const decisions = await inTurn(20, () => limiter.check('a', { ...limit, fail: 'open' }))
       assert.equal(decisions[0].error.code, code)
-      assert.equal(limiter.lines.filter(line => line.includes('allowed without a limit') && line.includes(code)).length, 1)
+      assert.equal(limiter.lines.filter(line => line.includes('the setup is wrong') && line.includes(code)).length, 1)
       assert.doesNotMatch(inspect([limiter, decisions[0]], { depth: 9, showHidden: true }), /secret/)
     }
   })

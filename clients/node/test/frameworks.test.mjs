@@ -23,6 +23,7 @@ describe('frameworks', { concurrency: true }, () => {
         '/off': [[two('before')], [{ name: 'off', rule: '0/month' }]],
         '/unlimited': [[{ name: 'max', rule: 'unlimited/month' }]],
         '/proxied': [[two('proxied'), { trustedProxies: ['127.0.0.1'], trustUnixSocket: true }]],
+        '/elsewhere': [[{ name: 'elsewhere', rule: '9/1d' }, { trustedProxies: ['10.0.0.0/8'] }]],
         '/header': [[two('header'), { header: 'X-API-Key' }]],
         '/nobody': [[two('nobody'), { key: async () => undefined }]],
         '/exempt': [[async () => []]],
@@ -68,11 +69,12 @@ describe('frameworks', { concurrency: true }, () => {
     await t.test('believes only trusted proxies, and says once that it ignores others', async () => {
       const headers = { 'x-forwarded-for': ['192.0.2.1', '192.0.2.2'] }
       assert.equal((await get('/proxied', headers)).text, '192.0.2.2')
-      assert.deepEqual((await times(2, () => get('/nobody', headers))).map(response => response.text), ['127.0.0.1', '127.0.0.1'])
+      assert.deepEqual((await times(2, () => get('/elsewhere', headers))).map(response => response.text), ['127.0.0.1', '127.0.0.1'])
       assert.match(limiter.lines.join('\n'), /^cellserver: X-Forwarded-For is ignored.*$/)
       const socketPath = await listen(join(folder(), 'socket'))
       assert.equal((await request(0, '/proxied', { socketPath, headers })).text, '192.0.2.2')
-      assert.equal((await request(0, '/nobody', { socketPath, headers })).text, 'unknown')
+      assert.equal((await request(0, '/elsewhere', { socketPath, headers })).text, 'unknown')
+      assert.match((await request(0, '/nobody', { socketPath, headers })).text, /"status":503,.*List it in trustUnixSocket/)
     })
 
     await t.test('takes the first line of a header', async () => {

@@ -66,12 +66,15 @@ describe('the life of a Limiter', { concurrency: 3 }, () => {
 
   test('a script that ends with a reservation from an outage sends its cost', async t => {
     const server = await startServer(t)
-    await server.cli('ACL', 'SETUSER', 'default', 'resetkeys')
     const { stdout } = await script(server.url, PATIENT, `
-      globalThis.reservation = await make().reserve('a', budget, { cost: 50 })
+      const allow = keys => require('node:child_process').execFileSync('redis-cli', ['-p', '${server.port}', 'ACL', 'SETUSER', 'default', keys])
+      const limiter = make()
+      await limiter.check('b', budget) // after this, a missing permission is an outage
+      allow('resetkeys')
+      globalThis.reservation = await limiter.reserve('a', budget, { cost: 50 })
       reservation.add(70)
       console.log(reservation.decision.source)
-      require('node:child_process').execFileSync('redis-cli', ['-p', '${server.port}', 'ACL', 'SETUSER', 'default', 'allkeys'])`)
+      allow('allkeys')`)
     assert.deepEqual([stdout, await left(t, server.url)], ['local\n', 930])
   })
 

@@ -123,7 +123,7 @@ test('policies', async t => {
   await t.test('an unknown policy is logged once, and harms no other', async () => {
     const decisions = await inTurn(20, () => limiter.check('e', 'typo'))
     assert.deepEqual([countAllowed(decisions), decisions[0].source], [0, 'fail_closed'])
-    assert.deepEqual(limiter.lines, [`cellserver: calls are refused: ${server.address}: ERR unknown policy 'typo'`])
+    assert.deepEqual(limiter.lines, [`cellserver: the setup is wrong, so calls are refused unless their limits fail open: ${server.address}: ERR unknown policy 'typo'. Check its name, and start the server with --policy-file`])
     assert.equal((await limiter.check('e', 'api')).source, 'store')
   })
 })

@@ -22,7 +22,7 @@ describe('logins', { concurrency: true }, () => {
       for (const limits of [{ ...limit, fail: 'open' }, { policy: 'api', fallback: 'open' }]) {
         assert.deepEqual(outcome(await limiter.check('a', limits)), [true, 'fail_open', code], url)
       }
-      assert.equal(limiter.lines.filter(line => /login is wrong, so calls are refused/.test(line)).length, 1)
+      assert.equal(limiter.lines.filter(line => /setup is wrong, so calls are refused/.test(line)).length, 1)
     }
   })
 

@@ -148,7 +148,7 @@ describe('middleware', { concurrency: true }, () => {
       const { lines } = await serve(t, { '/': [[two]] }, socketPath)
       await request(0, '/', { socketPath })
       await request(0, '/', { socketPath, headers: { 'x-forwarded-for': '192.0.2.1' } })
-      assert.match(lines.join('\n'), /^cellserver: requests have no address.* set trustUnixSocket.*\n.* set trustUnixSocket.*$/)
+      assert.match(lines.join('\n'), /^cellserver: requests have no address.* set trustUnixSocket.*\n.*trustUnixSocket: true.*$/)
     })
 
     await t.test('an array of limits gives the longest wait, and a refusal takes nothing', async t => {

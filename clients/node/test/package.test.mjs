@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path'
 import { test } from 'node:test'
 import {
   eventually, folder, freePort, inTurn, PATIENT, policies, policyFile, request, root, run, startProcess, startServer, until,
-  pathWithServer, usedOf,
+  pathWithServer, times, usedOf,
 } from './harness.mjs'
 
 const source = join(root, 'clients/node')
@@ -20,6 +20,7 @@ function examples(path, count) {
   return found
 }
 
+const FORWARDED = { 'x-forwarded-for': '203.0.113.7' }
 const PAGE = 'docs/reference/node.md'
 const [first, byUser] = examples('docs/start/node.md', 2)
 const [readme] = examples('clients/node/README.md', 1)
@@ -92,6 +93,16 @@ const MODEL = `
     yield { text: 'b', tokens: 2500 }
   }
 `
+// A check with held lasts until the test asks for /release.
+const PASSWORDS = `
+  let checks = Promise.withResolvers<void>()
+  app.get('/release', (_, res) => { checks.resolve(); checks = Promise.withResolvers(); res.end() })
+  async function passwordIsRight({ password, held }: { password: string; held?: boolean }) {
+    console.log('checking')
+    if (held) await checks.promise
+    return password === 'right'
+  }
+`
 /** Ports the manual's stream to the framework of an example. raw is the name of Node's request there. */
 function streaming(example, framework, raw, route) {
   const common = chat.slice(0, chat.indexOf('const app =')).replace("import express from 'express'", '')
@@ -103,7 +114,7 @@ const programs = {
   first, readme, express, fastify, hono, worker,
   bundled: first,
   'by-user': first.replace(/app\.use.*\n/, byUser),
-  'behind-proxy': first.replace(/app\.use.*\n/, byUser.replace('10.0.5.0/24', '127.0.0.1')),
+  'behind-proxy': first.replace(/app\.use.*\n/, byUser.replace('  key:', "  trustedProxies: ['127.0.0.1'],\n  key:")),
   limiter,
   'policy-test': policyTest,
   next: `${routeHandler}
@@ -111,7 +122,7 @@ const programs = {
     for (let i = 0; i < 3; i++) console.log((await GET(new Request('http://host/'))).status)`,
   ...Object.fromEntries(scripts.map((text, i) => [`script-${i}`, text])),
   policy: first.replace(/\{ name: .*? \}/, "'api'"),
-  routes: withRoutes(first, `const passwordIsRight = async (body: { password: string }) => body.password === 'right'\n${login}${ownRefusal}`),
+  routes: withRoutes(first, PASSWORDS + login + ownRefusal),
   'express-stream': chat + MODEL,
   report: `${chat}${report}${MODEL}
     const ended = new Promise(resolve => app.get('/end', (_, res) => resolve(res.end())))
@@ -234,14 +245,15 @@ test('the packed package', { concurrency: 3 }, async t => {
       assert.equal((await request(port)).status, 429)
     })),
 
-    ...[['by-user', '127.0.0.1'], ['behind-proxy', '203.0.113.7']].map(([name, address]) => t.test(`runs the example "${name}"`, async t => {
+    ...[['by-user', '127.0.0.1', {}], ['behind-proxy', '203.0.113.7', FORWARDED]].map(([name, address, forwarded]) => t.test(`runs the example "${name}"`, async t => {
       const { store, port } = await serve(t, name)
       await store.cli('CL.DEBIT', 'rl:{user:42}:api:100/1m', 19, 100, 60, 1000)
-      const status = async headers => (await request(port, '/', { headers: { 'x-forwarded-for': '203.0.113.7', ...headers } })).status
+      const status = async headers => (await request(port, '/', { headers: { ...forwarded, ...headers } })).status
       const statuses = () => Promise.all([{ 'x-api-key': 'demo-key' }, { 'x-api-key': 'made-up' }, {}].map(status))
       assert.deepEqual(await statuses(), [429, 200, 200])
       await store.cli('CL.DEBIT', `rl:{${address}}:api:100/1m`, 19, 100, 60, 1000)
       assert.deepEqual(await statuses(), [429, 429, 429])
+      assert.equal(await status(FORWARDED), name === 'by-user' ? 503 : 429)
     })),
 
     t.test('runs the first example with a policy', async t => {
@@ -261,23 +273,33 @@ test('the packed package', { concurrency: 3 }, async t => {
       assert.equal((await preflight()).status, 204)
       const { status, headers } = await request(port, '/', { headers: { origin, 'access-control-request-method': 'GET' } })
       assert.deepEqual([status, headers['access-control-allow-origin']], [429, origin])
-      assert.match(headers['access-control-expose-headers'], /^Retry-After, ?RateLimit$/)
+      assert.match(headers['access-control-expose-headers'], /^Retry-After, ?RateLimit, ?X-Should-Retry$/)
     })),
 
     t.test('runs the examples for a login and a refusal', async t => {
       const [, logins] = /```conf\n(.*?)```/s.exec(read('docs/how-to/logins.md'))
-      const { store, port } = await serve(t, 'routes', policyFile([logins]))
-      const logIn = (email, password) => request(port, '/login', {
-        method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ email, password }),
-      })
-      const tries = await inTurn(9, async i => (await logIn(i % 2 ? 'A@b' : 'a@b', i === 2 ? 'right' : 'wrong')).status)
-      assert.deepEqual(tries, [401, 401, 204, 401, 401, 401, 401, 401, 429])
-      // The address has got back only the token of the right password.
-      assert.equal(await usedOf(store, 'ip:127.0.0.1', 'login-address'), 8)
-      await store.cli('CL.CHARGE', 'ip:127.0.0.1', 'login-address', 12)
-      const banned = await logIn('c@d', 'right')
-      assert.deepEqual([banned.status, banned.headers['retry-after'] >= 3600], [429, true])
-      assert.equal(await usedOf(store, 'account:c@d', 'login-account'), 0)
+      const { store, port, app } = await serve(t, 'routes', policyFile([logins]))
+      const logIn = async (email, password, held) => (await request(port, '/login', {
+        method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ email, password, held }),
+      })).status
+      const checks = () => app.output().split('checking').length - 1
+      /** Returns how many of so many logins at once have reached the check of the password. */
+      const atOnce = async (n, email, password) => {
+        const before = checks()
+        let refused = 0
+        const all = times(n, async () => { if (await logIn(email, password, true) === 429) refused++ })
+        await until(() => refused + checks() - before === n)
+        await request(port, '/release')
+        return all.then(() => n - refused)
+      }
+      const failures = () => usedOf(store, 'ip:127.0.0.1', 'login-address')
+
+      assert.deepEqual([await inTurn(4, () => atOnce(10, 'service', 'right')), await failures()], [[5, 5, 5, 5], 0])
+      assert.deepEqual([await atOnce(30, 'victim', 'wrong'), await failures()], [5, 5])
+      const tries = await inTurn(9, i => logIn(i % 2 ? 'A@b' : 'a@b', i === 2 ? 'right' : 'wrong'))
+      assert.deepEqual([tries, await failures()], [[401, 401, 204, 401, 401, 401, 401, 401, 429], 12])
+      assert.deepEqual(await inTurn(9, i => logIn(`user${i}`, 'wrong')), [...Array(8).fill(401), 429])
+      assert.equal(await usedOf(store, 'account:user8', 'login-account'), 0)
       const { status, text } = (await inTurn(3, () => request(port, '/search')))[2]
       assert.deepEqual([status, text], [429, '{"error":"slow down"}'])
     }),
