@@ -122,7 +122,7 @@ const programs = {
     for (let i = 0; i < 3; i++) console.log((await GET(new Request('http://host/'))).status)`,
   ...Object.fromEntries(scripts.map((text, i) => [`script-${i}`, text])),
   policy: first.replace(/\{ name: .*? \}/, "'api'"),
-  routes: withRoutes(first, PASSWORDS + login + ownRefusal),
+  routes: withRoutes(first.replace(/app\.use.*\n/, ''), PASSWORDS + login + ownRefusal),
   'express-stream': chat + MODEL,
   report: `${chat}${report}${MODEL}
     const ended = new Promise(resolve => app.get('/end', (_, res) => resolve(res.end())))
