@@ -34,10 +34,15 @@ describe('the closing notice', { concurrency: true }, () => {
 
   test('a charge is sent again, and a check keeps its one repetition, also if the notice comes in pieces', async t => {
     const notice = socket => void socket.end(NOTICE)
-    const inPieces = socket => void socket.write(NOTICE.slice(0, 9), () => setTimeout(() => socket.end(NOTICE.slice(9)), 20))
+    let halfClosed
+    const inPieces = socket => {
+      halfClosed = socket
+      socket.write(NOTICE.slice(0, 9), () => setTimeout(() => socket.end(NOTICE.slice(9)), 20))
+    }
     const crash = socket => void socket.destroy()
     const ends = []
     const { address } = await startScripted(t, (command, socket) => {
+      if (socket === halfClosed) return undefined // a reply to the Limiter's own HELLO would come between the pieces
       if (/^hello/i.test(command)) return HELLO
       return ends.length > 0 ? ends.shift()(socket) : ALLOWED
     })
