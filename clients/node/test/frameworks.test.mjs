@@ -23,6 +23,7 @@ describe('frameworks', { concurrency: true }, () => {
         '/off': [[two('before')], [{ name: 'off', rule: '0/month' }]],
         '/unlimited': [[{ name: 'max', rule: 'unlimited/month' }]],
         '/proxied': [[two('proxied'), { trustedProxies: ['127.0.0.1'], trustUnixSocket: true }]],
+        '/elsewhere': [[{ name: 'elsewhere', rule: '9/1d' }, { trustedProxies: ['10.0.0.0/8'] }]],
         '/header': [[two('header'), { header: 'X-API-Key' }]],
         '/nobody': [[two('nobody'), { key: async () => undefined }]],
         '/exempt': [[async () => []]],
@@ -39,7 +40,7 @@ describe('frameworks', { concurrency: true }, () => {
 
     await t.test('sets the headers, and refuses with a problem', async () => {
       const [first, , third] = await inTurn(3, () => get('/two'))
-      assert.deepEqual([first.status, first.text, first.headers.ratelimit], [200, '127.0.0.1', '"two";r=1;t=43200'])
+      assert.deepEqual([first.status, first.text, first.headers.ratelimit], [200, '127.0.0.1', '"two";r=1;t=43200;a=1;w=43200'])
       const { headers } = third
       assert.deepEqual(
         [third.status, headers['content-type'], headers['cache-control'], headers['ratelimit-policy'], headers['x-ratelimit-remaining']],
@@ -60,7 +61,7 @@ describe('frameworks', { concurrency: true }, () => {
       const { status, headers } = await get('/off')
       assert.deepEqual(
         [status, headers.ratelimit, headers['x-ratelimit-limit'], headers['x-ratelimit-reset'], headers['retry-after']],
-        [429, '"before";r=1;t=43200, "off";r=0', '0', undefined, undefined])
+        [429, '"before";r=1;t=43200;a=1;w=43200, "off";r=0;a=0', '0', undefined, undefined])
       const free = await get('/unlimited')
       assert.deepEqual([free.status, Object.keys(free.headers).filter(name => name.includes('ratelimit'))], [200, []])
     })
@@ -68,11 +69,12 @@ describe('frameworks', { concurrency: true }, () => {
     await t.test('believes only trusted proxies, and says once that it ignores others', async () => {
       const headers = { 'x-forwarded-for': ['192.0.2.1', '192.0.2.2'] }
       assert.equal((await get('/proxied', headers)).text, '192.0.2.2')
-      assert.deepEqual((await times(2, () => get('/nobody', headers))).map(response => response.text), ['127.0.0.1', '127.0.0.1'])
+      assert.deepEqual((await times(2, () => get('/elsewhere', headers))).map(response => response.text), ['127.0.0.1', '127.0.0.1'])
       assert.match(limiter.lines.join('\n'), /^cellserver: X-Forwarded-For is ignored.*$/)
       const socketPath = await listen(join(folder(), 'socket'))
       assert.equal((await request(0, '/proxied', { socketPath, headers })).text, '192.0.2.2')
-      assert.equal((await request(0, '/nobody', { socketPath, headers })).text, 'unknown')
+      assert.equal((await request(0, '/elsewhere', { socketPath, headers })).text, 'unknown')
+      assert.match((await request(0, '/nobody', { socketPath, headers })).text, /"status":503,.*List it in trustUnixSocket/)
     })
 
     await t.test('takes the first line of a header', async () => {
@@ -86,7 +88,7 @@ describe('frameworks', { concurrency: true }, () => {
     })
 
     await t.test('shows a policy, and of a block only its end', async () => {
-      assert.match((await get('/policy')).headers.ratelimit, /^"api\/minute";r=19;t=1, "api\/month";r=9999;t=\d+$/)
+      assert.match((await get('/policy')).headers.ratelimit, /^"api\/minute";r=19;t=1;a=19;w=1, "api\/month";r=9999;t=\d+;a=9999;w=\d+$/)
       await store.cli('CL.ASSIGN', 'acme', 'BLOCK', 'EX', 3600)
       const { status, headers, text } = await get('/policy')
       assert.deepEqual([status, headers['retry-after'] > 3000, JSON.parse(text)['violated-policies']], [429, true, ['api']])
