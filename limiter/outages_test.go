@@ -234,7 +234,7 @@ func (r *outageRun) setStore(step outageStep) {
 }
 
 func (r *outageRun) answer(step outageStep, args []string) string {
-	if n := len(args); n > 3 && strings.HasSuffix(args[n-3], nobodySuffix) {
+	if n := len(args); n > 3 && strings.HasSuffix(args[n-3], ":cellserver-nobody") {
 		reply, known := step.Nobody[args[n-2]]
 		if !known {
 			return "-NOPERM User app has no permissions to run the 'cl.charge' command"

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"time"
 
+	"github.com/cellserver/cellserver/internal/rule/caller"
 	"github.com/cellserver/cellserver/limiter/internal/policymemory"
 	"github.com/cellserver/cellserver/limiter/internal/store"
 )
@@ -11,13 +12,8 @@ import (
 // This file learns a policy's own limits for an outage. A reply shows them only if its caller has no
 // assignments and names no plan, and a process may never have such a caller.
 
-const (
-	// nobodySuffix turns a caller into one without assignments, whom the same ACL key patterns cover.
-	nobodySuffix = ":cellserver-nobody"
-
-	// forbiddenPause is how long a policy is not asked for after the user was not permitted to.
-	forbiddenPause = time.Minute
-)
+// forbiddenPause is how long a policy is not asked for after the user was not permitted to.
+const forbiddenPause = time.Minute
 
 // learnLimits asks in the background for the limits of p's plan and of the policy itself, unless they are fresh.
 func (r *request) learnLimits(p *policyCall) {
@@ -26,7 +22,7 @@ func (r *request) learnLimits(p *policyCall) {
 	withTicket := r.acquiring && (rules == nil || rules.places || len(rules.counted) == 0)
 	for _, plan := range [...]string{p.Plan, ""} {
 		if r.policyMemory().ClaimQuestion(p.Name, plan, r.start) {
-			go r.askForLimits(Policy{Name: p.Name, Key: p.Key + nobodySuffix, Plan: plan}, withTicket)
+			go r.askForLimits(Policy{Name: p.Name, Key: p.Key + caller.NobodySuffix, Plan: plan}, withTicket)
 		}
 		if plan == "" {
 			return

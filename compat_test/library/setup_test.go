@@ -25,7 +25,8 @@ func TestLimiterLearnsPoliciesFromAssignedCallers(t *testing.T) {
 	n := startWithPolicies(t, "tok month 1000/month fail closed\napi month 10000/month\njobs open 1 concurrent\njobs:pro open 9 concurrent\n")
 	n.Do(t, "CL.ASSIGN", "acme", "CYCLE", "15")
 	n.Do(t, "CL.ASSIGN", "staff", "EXEMPT")
-	l := harness.OpenLimiter(t, limiter.Config{URL: n.URL()})
+	url := harness.Store{n}.AddUser(t, "~acme ~staff +cl.check +cl.charge +cl.reserve +cl.settle +ping") // for exact names only
+	l := harness.OpenLimiter(t, limiter.Config{URL: url})
 	tok := limiter.Policy{Name: "tok", Fallback: []limiter.Limit{harness.LongLimit(limiter.GCRA, "", "", 10)}}
 	api, jobs := limiter.Policy{Name: "api"}, limiter.Policy{Name: "jobs"}
 	l.Check(t.Context(), "acme", tok, api)
@@ -35,7 +36,9 @@ func TestLimiterLearnsPoliciesFromAssignedCallers(t *testing.T) {
 	if stats := n.Do(t, "INFO", "commandstats"); regexp.MustCompile(`cmdstat_cl\..*_calls=[1-9]`).MatchString(stats) {
 		t.Errorf("the server has rejected a question: %s", stats)
 	}
-	l.Check(t.Context(), "staff", api) // its reply comes after theirs
+	if d := l.Charge(t.Context(), "acme:cellserver-nobody", api, 1); d.Err == nil { // its reply comes after theirs
+		t.Error("the user may charge tokens to a name that its patterns lack")
+	}
 	n.Kill()
 
 	harness.WaitFor(t, "tok fails closed", func() bool { return l.Check(t.Context(), "new", tok).Source == limiter.SourceFailClosed })

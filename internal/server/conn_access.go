@@ -1,8 +1,10 @@
 package server
 
 import (
+	"bytes"
 	"github.com/cellserver/cellserver/internal/acl"
 	"github.com/cellserver/cellserver/internal/command"
+	"github.com/cellserver/cellserver/internal/rule/caller"
 	"github.com/cellserver/cellserver/internal/server/aclcmd"
 	"github.com/cellserver/cellserver/resp"
 )
@@ -105,6 +107,11 @@ func (l *loop) accessRequest(cmd *operation, words [][]byte) *acl.Request {
 	first, end, step := cmd.KeyIndexes(words)
 	for i := first; i < end; i += step {
 		r.Keys = append(r.Keys, acl.Key{Name: words[i], Access: aclAccess(cmd.KeyAccess((i-first)/step, words))})
+	}
+	// A library's question for a policy's own limits charges nothing, so the permission for the real caller covers it.
+	if len(r.Keys) == 1 && (cmd.fullName == "cl.charge" || cmd.fullName == "cl.settle") &&
+		first+2 < len(words) && string(words[first+2]) == "0" {
+		r.Keys[0].Name = bytes.TrimSuffix(r.Keys[0].Name, []byte(caller.NobodySuffix))
 	}
 	for _, name := range cmd.ChannelWords(words) {
 		r.Channels = append(r.Channels, acl.Channel{Name: name, IsPattern: cmd.Channels == command.ChannelPatterns})

@@ -11,7 +11,7 @@ import (
 // ClientAddress finds the IP address of a request's client. The zero value uses the peer of the
 // connection and ignores X-Forwarded-For, which any client can send.
 //
-// If TrustedProxies is nil and TrustUnixSocket false, a request that has X-Forwarded-For from a private or
+// If TrustedProxies is nil, a request that has X-Forwarded-For from a private or
 // loopback peer has come through a proxy that nobody has listed. All its clients would share one limit, so a
 // limit that counts by its Key refuses it with [limiter.ErrMisconfigured], unless the limit fails open.
 type ClientAddress struct {

@@ -115,6 +115,15 @@ func TestSharedUnlistedProxies(t *testing.T) {
 	}
 }
 
+func TestTrustInUnixSocketsListsNoOtherProxy(t *testing.T) {
+	h := wrap(t, httplimit.Config{Limits: hourly("api", 9), Key: httplimit.ClientAddress{TrustUnixSocket: true}.Key}, hello)
+	for peer, status := range map[string]int{"@": 200, "10.0.0.1:1": 503} {
+		r := request("X-Forwarded-For", "203.0.113.7")
+		r.RemoteAddr = peer
+		expect(t, serve(h, r), status)
+	}
+}
+
 func (c *sharedResponse) decision(t *testing.T) limiter.Decision {
 	d := limiter.Decision{Allowed: c.Status == http.StatusOK, Decisive: c.Decisive, Blocked: c.Blocked}
 	for _, l := range c.Limits {

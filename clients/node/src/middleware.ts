@@ -102,7 +102,7 @@ export function decider<Request extends object>(
   check(key === undefined || typeof key === 'function', 'key is a function')
   check(onRefusal === undefined || typeof onRefusal === 'function', 'onRefusal is a function')
   check(header === undefined || /^[\w!#$%&'*+.^`|~-]+$/.test(header), 'header is the name of a header')
-  const knowsProxies = options.trustedProxies !== undefined || options.trustUnixSocket === true
+  const knowsProxies = options.trustedProxies !== undefined
   const hasNoProxy = options.trustedProxies?.length === 0
 
   const identify = async (request: Request, exchange: Exchange): Promise<Caller | undefined> => {

@@ -60,11 +60,12 @@ var sharedSpace = netip.MustParsePrefix("100.64.0.0/10")
 // about proxies, given what Client takes. That is so if its peer is not public, and the header has entries, of
 // which none is the peer. A peer that the header names was taken from it, by a server or middleware in front.
 func (a Addresses) IsUnlistedProxy(local net.Addr, remote string, forwardedFor []string) bool {
-	if len(forwardedFor) == 0 || a.TrustedProxies != nil || a.TrustUnixSocket {
+	if len(forwardedFor) == 0 || a.TrustedProxies != nil {
 		return false
 	}
 	peer := a.Client(local, remote, nil)
-	if peer.IsGlobalUnicast() && !peer.IsPrivate() && !sharedSpace.Contains(peer) {
+	isPublic := peer.IsGlobalUnicast() && !peer.IsPrivate() && !sharedSpace.Contains(peer)
+	if isPublic || (!peer.IsValid() && a.TrustUnixSocket) {
 		return false
 	}
 	hasEntries := false
