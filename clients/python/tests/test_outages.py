@@ -72,6 +72,9 @@ class ScriptedStore(socketserver.ThreadingUnixStreamServer):
                 return f"-{self.step['login_error']}\r\n".encode()
             return resp(["mode", "standalone"])
         command = " ".join(words).upper().partition(" AGO ")[0]
+        if ":CELLSERVER-NOBODY " in command:
+            reply = self.step.get("nobody", {}).get(words[-2])
+            return resp(FILE["replies"][reply]) if reply else b"-NOPERM no access to a key\r\n"
         if "error" in self.step and re.search(self.step.get("error_for", ""), command):
             return f"-{self.step['error']}\r\n".encode()
         if words[0] in ("CL.MCHECK", "CL.RESERVE", "CL.SETTLE"):
@@ -119,6 +122,10 @@ class Run:
         )
         self.engine = self.limiter._engine()
         store.time_out = self.time_out
+        self.asked, self.answered, learner = [], [], self.engine._learner
+        ask, read = learner._ask, learner._answered
+        learner._ask = lambda *call, **more: self.asked.append(0) or ask(*call, **more)
+        learner._answered = lambda *call: read(*call) or self.answered.append(0)
 
     def nodes(self):
         return list(self.engine.store._nodes.values())
@@ -137,6 +144,7 @@ class Run:
         if verb == "store":
             self.set_store(step)
         elif verb == "advance_ms":
+            self.await_learning()
             self.now += step[verb] / 1000
         elif verb == "check":
             times = range(step.get("times", 1))
@@ -159,7 +167,12 @@ class Run:
             self.await_replies()
             self.compare_sent(step)
 
+    def await_learning(self):
+        if self.store.running.is_set():
+            eventually(lambda: len(self.answered) == len(self.asked))
+
     def set_store(self, step):
+        self.await_learning()
         self.store.set(step)
         if breaks_connections(step):
             eventually(lambda: not any(node._connection for node in self.nodes()))

@@ -12,6 +12,7 @@ from cellserver import (
     Decision,
     Header,
     Limit,
+    Limiter,
     Policy,
     Rule,
     Status,
@@ -91,6 +92,15 @@ def test_address(case):
         assert key(request) == case["key"]
     if not case["forwarded_for"] and "ipv6_bits" not in case:
         assert address_key(case["peer"]) == case["key"]
+
+
+@pytest.mark.parametrize("case", CASES["addresses"]["unlisted"], ids=str)
+def test_unlisted_proxy(case):
+    told = ClientAddress([]), ClientAddress("192.0.2.9"), ClientAddress(trust_unix_socket=True)
+    for request in requests(case["peer"], "X-Forwarded-For", case["forwarded_for"]):
+        for address in ClientAddress(), *told:
+            decision = Limiter().check(address(request), Limit("api", "1/1s"))
+            assert decision.allowed != (case["unlisted"] and address not in told)
 
 
 def seconds(ms):

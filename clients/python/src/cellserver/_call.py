@@ -22,6 +22,7 @@ class Carrier(Protocol):
     """What a call needs of the node that has queued it."""
 
     def flush(self) -> None: ...
+    def time_taken(self, call: Call) -> float: ...
     def drive(self, call: Call) -> None: ...
     def drive_async(self, call: Call, loop: asyncio.AbstractEventLoop) -> None: ...
 
@@ -37,8 +38,10 @@ class Call:
     attended = False  # although it is kept, it stays queued until its caller waits or flushes
     may_probe = True  # it may be the call that tries a store which is failing
     urgent = False  # it passes an open circuit breaker
+    incidental = False  # its failure does not count against the store
     repeatable = True  # it may be sent again although the store may have run it
     grace = 0.0  # seconds that the store may take beyond the timeout
+    spent = 0.0  # seconds of the timeout that its caller has used already
     send_by = math.inf  # the uptime from which it must not be written
     meanwhile: Callable[[], None] | None = None  # work for its caller, if that writes it itself
 

@@ -41,7 +41,7 @@ class Charge:
         """Return a charge that is handed in now, for a call that was made `age` seconds ago."""
         if isinstance(triple, RuleTriple):
             return Charge(triple, [triple.rule], _bounded(tokens, triple), now - age)
-        rules = policies.recall(triple).rules
+        rules = policies.recall(triple, exact=True).rules
         return Charge(triple, rules, tokens, now - age, age > 0, math.inf if rules else now + _DAY)
 
     @property

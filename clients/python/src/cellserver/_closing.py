@@ -5,16 +5,25 @@ from contextlib import ExitStack, suppress
 from typing import Any
 
 
-def closing(chunks: Any, then: Callable[[], None], environ: Mapping[str, Any]) -> Any:
+def closing(
+    chunks: Any,
+    then: Callable[[], None],
+    environ: Mapping[str, Any],
+    first: Callable[[], None] | None = None,
+) -> Any:
     """Return a response that calls `then` however it ends, even before any chunk.
+
+    `first` runs before the application's own `close`, in which it may run background tasks.
 
     A server sends a file without copying it if it recognizes its own wrapper, and takes the
     Content-Length from a list of one chunk. It can still do both.
     """
     closers = ExitStack()
     closers.callback(then)
-    if hasattr(chunks, "close"):  # it runs first, since the application may report a cost then
+    if hasattr(chunks, "close"):  # before `then`, since the application may report a cost then
         closers.callback(chunks.close)
+        if first:
+            closers.callback(first)
     if type(chunks) is environ.get("wsgi.file_wrapper"):
         with suppress(AttributeError):  # a wrapper that is written in C takes no attribute
             chunks.close = closers.close

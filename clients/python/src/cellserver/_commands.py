@@ -7,7 +7,7 @@ from typing import Any
 
 from ._errors import Rejected
 from ._resp import bulk_strings
-from ._triples import PolicyTriple, Triple
+from ._triples import PolicyTriple, Triple, policy_id
 
 _REJECTED_POLICY = re.compile(r"(?:ERR unknown|the) policy '(.*)'")
 
@@ -84,6 +84,10 @@ def lacks_command(outcome: Any) -> bool:
     return _is_rejected(outcome, "unknown command") or _is_rejected(outcome, "permissions to run")
 
 
+def lacks_permission(outcome: Any) -> bool:
+    return _is_rejected(outcome, ": NOPERM")
+
+
 def crosses_slots(outcome: Any) -> bool:
     return _is_rejected(outcome, ": CROSSSLOT")
 
@@ -99,20 +103,15 @@ def rejected_policy(outcome: Any) -> str | None:
     return policy_id(match[1].lower()) if match else None
 
 
-def policy_id(name: str) -> str:
-    """Return what an error reply preserves of a name. That is all of any that a policy can have."""
-    return re.sub(r"(?s)[^!-~].*", " ", name)[:128]
-
-
 def rejects(outcome: Any, triple: Triple) -> bool:
-    return isinstance(triple, PolicyTriple) and rejected_policy(outcome) == policy_id(triple.name)
+    return isinstance(triple, PolicyTriple) and rejected_policy(outcome) == triple.form.label
 
 
 def rejects_for_good(outcome: Any, triple: Triple) -> bool:
     """Report whether the server would reject a charge for a triple, as it has its check."""
     if rejected_policy(outcome) is not None:
         return rejects(outcome, triple)
-    concerns_key = _is_rejected(outcome, ": NOPERM") or _is_rejected(outcome, ": WRONGTYPE")
+    concerns_key = lacks_permission(outcome) or _is_rejected(outcome, ": WRONGTYPE")
     return concerns_key or lacks_command(outcome)
 
 

@@ -17,7 +17,7 @@ from typing import Any
 from ._errors import Address, StoreError, store_error
 from ._login import is_refusal, wants_login
 from ._process import park_if_forked, uptime
-from ._resp import CLOSING, ReplyError, Words, decode, encode
+from ._resp import CLOSING, NotRESP, ReplyError, Words, decode, encode
 from ._url import Target
 
 CONNECT_TIMEOUT = 1.0  # seconds that connecting may take, however short the Limiter's timeout
@@ -31,6 +31,7 @@ _READ_BYTES = 1 << 16
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 _SOCKET_METHODS = ("send", "recv", "read")  # under TLS or gevent, they are written in Python
 _NO_PASSWORD = "without any password configured"  # in the reply to AUTH
+_NOT_TLS = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG")
 _CLIENT_NAME = "cellserver-limiter"  # a connection with this name gets the closing notice
 _CLOSED = "the server closed the connection"
 
@@ -154,14 +155,26 @@ class Connector:
         return self._open(address, timeout, sentinel)
 
     def _open(self, address: Address, timeout: float | None, sentinel: bool) -> Connection:
-        connection = self._dial(address, timeout or self._timeout)
-        with _closed_on_error(connection):
+        with self._noting_mismatch(address):
+            connection = self._dial(address, timeout or self._timeout)
+        with self._noting_mismatch(address), _closed_on_error(connection):
             for words in self._target.sentinel_login if sentinel else self._target.login:
                 self._log_in(connection, address, words)
             if not sentinel:
                 self._greet(connection, address)
             connection.check_open()
         return connection
+
+    @contextmanager
+    def _noting_mismatch(self, address: Address) -> Iterator[None]:
+        """Treat it as a rejected login if what the peer sends does not fit the URL."""
+        try:
+            yield
+        except PEER_CLOSED:  # the peer has sent nothing, as when it is stopping
+            raise
+        except (NotRESP, ssl.SSLError) as cause:
+            self._target.logins.rejected(address, cause, _remedy(cause))
+            raise
 
     def _log_in(self, connection: Connection, address: Address, words: Words) -> None:
         """Send AUTH or SELECT."""
@@ -210,7 +223,7 @@ class Connector:
             address, timeout = turns.popleft()
             try:
                 connection = self.open(address, timeout, sentinel=bool(self._target.master_set))
-                with _closed_on_error(connection):
+                with self._noting_mismatch(address), _closed_on_error(connection):
                     ask(connection, address)
                 return connection, address
             except Exception as cause:
@@ -239,6 +252,14 @@ class Connector:
             with _closed_on_error(connection):
                 connection.start_tls(self._target.tls, name)
         return connection
+
+
+def _remedy(mismatch: Exception) -> str:
+    if not isinstance(mismatch, ssl.SSLError):
+        return "the URL must lead to cellserver"
+    if getattr(mismatch, "reason", None) in _NOT_TLS:
+        return "this port has no TLS: use redis://"
+    return "check the URL's host name, and the certificates in Limiter(tls=...)"
 
 
 def is_fault(error: BaseException) -> bool:

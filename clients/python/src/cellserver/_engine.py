@@ -2,7 +2,8 @@
 
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Protocol
 from weakref import ReferenceType, WeakSet
 
@@ -10,10 +11,12 @@ from ._call import Call, Steps, run
 from ._charge import Charge
 from ._commands import lacks_command, needs_reserve, rejected_policy
 from ._decision import Decision, Status
-from ._errors import StoreError, concurrent_error, store_error
+from ._errors import NoRoom, NotRun, StoreError, concurrent_error, mistake, store_error
+from ._learning import Learner
 from ._lines import Lines
 from ._local import Local
-from ._outbox import Debt, Outbox
+from ._mistakes import LimitRecord
+from ._outbox import Debt, Outbox, is_answer
 from ._place_lines import PlaceLines
 from ._process import monotonic, start_thread, uptime
 from ._rejections import Rejections
@@ -26,11 +29,13 @@ from ._store import Store
 from ._successors import Successors
 from ._triples import PolicyTriple, RuleTriple, Triple
 from ._turns import Turns
+from ._unlisted import unlisted_error
 
 DEFAULT_TIMEOUT = 0.1  # seconds
 
 _MAX_WAITING_TIMEOUT = 0.5  # seconds for one try of a call that is willing to wait
 _RETRY_COMMAND = 10.0  # seconds after which a command that the store lacked is tried again
+_WITH_TICKET = frozenset(["CL.RESERVE", "CL.SETTLE"])
 _EXIT_TIMEOUT = 3.0  # seconds; closing takes at most two
 
 # The threads of `Engine.abandon`. They are daemons, since any other kind starts by taking a lock
@@ -51,15 +56,18 @@ class Engine:
         self,
         store: Store | None,
         local: Local,
+        record: LimitRecord,
         reporter: Reporter,
         size: int,
         *,
         default_timeout: bool,
+        learns: bool,
     ) -> None:
         self.store = store
         self.local = local
         self.reporter = reporter
         self.outbox = Outbox(store, local.policies, reporter, size) if store else None
+        self.owing = self.outbox.owing if self.outbox else {}  # true while anything is kept
         self.renewals = Renewals(store, self.outbox, reporter) if store and self.outbox else None
         # By id(). Each stays until it is settled, also once the garbage collector has found it.
         self.reservations: dict[int, ReferenceType[Open]] = {}
@@ -67,8 +75,10 @@ class Engine:
         self.turns = Turns()
         self.place_lines = PlaceLines()
         self.successors = Successors()
-        self.rejections = Rejections(store)
+        self.rejections = Rejections(store, record)
         self.closed = False
+        self._record = record
+        self._learner = Learner(store, local) if store and learns else None
         self._default_timeout = default_timeout
         self._lacking: dict[object, float] = {}  # the Unix time when each command was last rejected
 
@@ -85,11 +95,19 @@ class Engine:
         timeout = min((deadline - monotonic()) / 2, _MAX_WAITING_TIMEOUT)
         return max(timeout - DEFAULT_TIMEOUT, 0) if self._default_timeout else 0
 
-    def ask(self, command: bytes, triples: Sequence[Triple], deadline: float | None) -> Call:
+    def pay_first(self, triples: Sequence[Triple], deadline: float | None) -> Steps[Call | None]:
+        """Send what is kept for the triples, and return the `probe` for `ask`."""
+        assert self.outbox
+        return self.outbox.send_first(triples, 0 if deadline is None else self.grace(deadline))
+
+    def ask(
+        self, command: bytes, triples: Sequence[Triple], deadline: float | None, probe: Call | None
+    ) -> Call:
         """Send a command that decides. Its call is to be waited for, unless there is no store.
 
         `deadline` is the monotonic time until which a waiting call tries, and None for any other.
-        Such a call expects to be refused, so it must start no ban.
+        Such a call expects to be refused, so it must start no ban. It shares its timeout with a
+        `probe` that went before it, and is not sent if that has failed.
         """
         if deadline is not None and any(isinstance(t, PolicyTriple) for t in triples):
             command = with_word(command, "NOBAN")
@@ -97,6 +115,11 @@ class Engine:
         call.meanwhile = self.local.backlog.catch_up
         if deadline is not None:
             call.grace = self.grace(deadline)
+        if probe:
+            if not is_answer(probe.outcome):
+                call.finish(store_error(None, probe.outcome, NotRun))
+                return call
+            call.spent = probe.spent
         if self.store:
             self.store.submit(call)
         return call
@@ -113,24 +136,68 @@ class Engine:
         now = time.time()
         if self.store and not isinstance(outcome, StoreError):
             try:
-                return read(command, triples, outcome, charges is not None, self.local, now)
+                decision = read(command, triples, outcome, charges is not None, self.local, now)
             except AttributeError, LookupError, TypeError, ValueError:
                 outcome = store_error(None, f"unexpected reply to {command!s}", StoreError)
-        if needs_reserve(outcome):  # the server's words name its commands, and not this package's
-            outcome = concurrent_error(rejected_policy(outcome) or triples[0].name)
-        if mistake := self.store and self.store.logins.mistake:
-            self.reporter.wrong_login(mistake)
-            outcome = store_error(None, mistake, type(outcome))  # the kind tells the command's fate
-        decision = self.local.fail(triples, outcome, now, holder, charges, counting=not mistake)
+            else:
+                for t in triples:
+                    if t.form.label not in self._record.decided and charges is None:
+                        self._record.note_decision(t.form.label)
+                    if t.policy is not None and self._learner:
+                        self._learner.refresh(t, now, command in _WITH_TICKET)
+                return decision
+        return self._fail(triples, outcome, now, holder, charges)
+
+    def _fail(
+        self,
+        triples: Sequence[Triple],
+        error: Any,
+        now: float,
+        holder: str,
+        charges: Sequence[tuple[int, float]] | None,
+    ) -> Decision:
+        if charges is None:  # a program may only charge, and then nothing would end the mistake
+            self._record.note_rejection(triples, error)
+        if mistakes := self._mistakes(triples, error):
+            # The kind of the error tells the command's fate.
+            error = mistake(store_error(None, next(iter(mistakes.values())), type(error)))
+        elif needs_reserve(error):  # the server's words name its commands, and not this package's
+            error = concurrent_error(rejected_policy(error) or triples[0].name)
+        decision = self.local.fail(triples, error, now, holder, charges, mistaken=mistakes)
         if self.store:
-            self.reporter.failed(outcome, triples, charge=charges is not None)
+            self.reporter.failed(error, triples, charge=charges is not None)
         else:
             self.reporter.without_url()
+        if mistakes:
+            return replace(decision, error=error)
         if needs_reserve(decision.error):
             self.reporter.warn("only reserve() can take a place: %r", str(decision.error))
-        elif decision.error is not outcome:
+        elif decision.error is not error:
             self.reporter.warn("%s", decision.error)
+        if isinstance(error, NoRoom) and self._learner:
+            for t in triples:
+                if t.policy is not None:
+                    self._learner.refresh(t, now, False)
         return decision
+
+    def _mistakes(self, triples: Sequence[Triple], error: Any) -> Mapping[Triple, StoreError]:
+        if wrong_url := self.store and self.store.logins.mistake:
+            return dict.fromkeys(triples, wrong_url)
+        return self._record.mistakes(triples, error)
+
+    def unlisted(
+        self, triples: Sequence[Triple], *, reserving: bool = False, charge: bool = False
+    ) -> Decision | None:
+        """Decide a whole call as a mistake if one of its keys stands for an unlisted proxy."""
+        for triple in triples:
+            if triple.unlisted:
+                error = unlisted_error(triple.key)
+                self.reporter.failed(error, triples, charge=charge)
+                holder = "unlisted" if reserving else ""
+                decision = self.local.fail(triples, error, time.time(), holder, mistaken=triples)
+                self.local.release(holder, triples)
+                return replace(decision, error=error)
+        return None
 
     def owe(self, call: Call, triples: Sequence[Triple], sign: int = 1) -> None:
         """Have the long limits charged for a check that their failure modes have allowed.
@@ -140,7 +207,8 @@ class Engine:
         if not self.outbox:
             return
         policies, now = self.local.policies, time.time()
-        accepted = [t for t in triples if not self.rejections.of(t, False)]
+        mistakes = self._mistakes(triples, None)
+        accepted = [t for t in triples if not (self.rejections.of(t, False) or t in mistakes)]
         costs = [t for t in accepted if t.cost and policies.counts_tokens(t)]
         charges = [Charge.of(t, sign * t.cost, policies, now) for t in costs]
         self.outbox.keep_unless_counted(call, [each for each in charges if each.may_be_long])
@@ -150,6 +218,9 @@ class Engine:
         if not triple.stored:
             refusal = switched_off([triple])
             return Decision(True) if refusal is None else refusal
+        if triple.unlisted and (decision := self.unlisted([triple], charge=True)) is not None:
+            self.reporter.dropped(triple.name, tokens, decision.error or StoreError())
+            return decision
         now = time.time()
         debt: Debt = Charge.of(triple, tokens, self.local.policies, now, age)
         if id_ is not None:

@@ -2,9 +2,13 @@
 
 Address = tuple[str, int]  # for a Unix socket, its path and 0
 
+_SEE_THE_LOG = "The rate limiter is not set up correctly. The application's log names the cause."
+
 
 class StoreError(Exception):
     """Why the store did not decide. It is never raised to callers: see Decision.error."""
+
+    _detail = ""  # of a mistake in the setup: what a refusal's body may tell anybody
 
 
 class NotRun(StoreError):
@@ -21,6 +25,13 @@ class Rejected(StoreError):
 
 class Unanswered(StoreError):
     """The command was sent, and the store may or may not have run it."""
+
+
+def mistake(error: StoreError, remedy: str = "", detail: str = _SEE_THE_LOG) -> StoreError:
+    """Return the error as that of a mistake in the setup."""
+    marked = type(error)(f"{error}; {remedy}" if remedy else str(error))
+    marked._detail = detail
+    return marked
 
 
 def concurrent_error(policy: str) -> StoreError:

@@ -10,6 +10,8 @@ from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_add
 from socket import inet_aton
 from typing import Any
 
+from ._unlisted import unlisted_key
+
 # An IPv4 address as its usual text, or an IPv6 address as 16 bytes. Most requests bring the former,
 # which is their key as it stands, and the objects of ipaddress are slow to make.
 _IP = str | bytes
@@ -32,9 +34,15 @@ _NOT_PUBLIC = [
     " 224.0.0.0/4 255.255.255.255/32".split()
 ]
 
+_PRIVATE = [
+    ip_network(network)
+    for network in "10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16 172.16.0.0/12"
+    " 192.168.0.0/16 ::1/128 fc00::/7 fe80::/10".split()
+]
+
 _IGNORED = (
     "X-Forwarded-For is ignored, because the peer is no trusted proxy. Behind a proxy, name it in"
-    " ClientAddress, or all clients share one limit. The framework's own settings play no part"
+    " ClientAddress. The framework's own settings play no part"
 )
 _REMOVED = (
     "waitress removes X-Forwarded-For. Behind a proxy, start it with --trusted-proxy and"
@@ -44,7 +52,7 @@ _NO_ADDRESS = "a request has no client address. All such requests share one limi
 _NO_PEER = (
     "X-Forwarded-For is ignored, because the peer has no IP address, as on a Unix socket or AWS"
     " Lambda. If only your proxy can reach the application, pass trust_unix_socket=True to"
-    " ClientAddress, or all clients share one limit"
+    " ClientAddress"
 )
 
 _SCHEMES = {
@@ -141,9 +149,14 @@ def address_key(address: str | None) -> str:
 class ClientAddress:
     """The default key: an IPv4 address, an IPv6 prefix such as `2001:db8::/64`, or `unknown`.
 
+    If neither of the first two arguments is given, a request that a private peer has forwarded is
+    a mistake in the setup. It gets a text in place of an address, and the Limiter refuses any key
+    that contains this text, unless the limits fail open.
+
     Args:
         trusted_proxies: the networks of your own proxies. X-Forwarded-For is read from the right,
             and only through those, since any client can send it. A /0 raises ValueError.
+            An empty list means that there is no proxy.
         trust_unix_socket: whether a peer without an IP address is such a proxy, as on a Unix socket
             or under Mangum on AWS Lambda.
         ipv6_bits: the length of the prefix that identifies an IPv6 client.
@@ -151,7 +164,7 @@ class ClientAddress:
 
     def __init__(
         self,
-        trusted_proxies: Iterable[str] = (),
+        trusted_proxies: Iterable[str] | None = None,
         *,
         trust_unix_socket: bool = False,
         ipv6_bits: int = _IPV6_BITS,
@@ -160,7 +173,10 @@ class ClientAddress:
             trusted_proxies = [trusted_proxies]
         if not 1 <= ipv6_bits <= 128:
             raise ValueError("ipv6_bits must be from 1 to 128")
-        self._trusted = [_first_and_last(_network(text)) for text in trusted_proxies]
+        self._trusted = [_first_and_last(_network(text)) for text in trusted_proxies or ()]
+        trusts_none = not (self._trusted or trust_unix_socket)
+        self._untold = trusts_none and trusted_proxies is None
+        self._has_no_proxy = trusts_none and trusted_proxies is not None
         self._trust_unix_socket, self._ipv6_bits = trust_unix_socket, ipv6_bits
         self._warned: set[str] = set()
 
@@ -178,12 +194,15 @@ class ClientAddress:
                 client = hop
                 if not self._trusts(client):
                     break
-        if forwarded and not trusted:
+        if self._has_no_proxy:
             if client is None:
-                self._warn(_NO_PEER)
-            # A peer that the header lists was taken from it, by the server or by middleware.
-            elif _IGNORED not in self._warned and client not in map(_parse, forwarded.split(",")):
-                self._warn(_IGNORED)
+                self._warn(_NO_ADDRESS)
+        elif forwarded and not trusted:
+            if client is None or not _names(forwarded, client):
+                # An application may hash the key, and then the Limiter cannot report the proxy.
+                self._warn(_NO_PEER if client is None else _IGNORED)
+                if self._untold and forwarded.strip(" \t,") and not _is_public(client):
+                    return unlisted_key("" if client is None else str(ip_address(client)))
         elif not forwarded and environ and "waitress.client_disconnected" in environ:
             if trusted or client is None or ip_address(client).is_loopback:
                 self._warn(_REMOVED)
@@ -202,6 +221,16 @@ class ClientAddress:
             if len(first) == len(packed) and first <= packed <= last:
                 return True
         return False
+
+
+def _names(forwarded: str, peer: _IP) -> bool:
+    """A peer that the header names was taken from it, by the server or by middleware."""
+    return peer in map(_parse, forwarded.split(","))
+
+
+@lru_cache(maxsize=4096)
+def _is_public(peer: _IP | None) -> bool:
+    return peer is not None and not any(ip_address(peer) in network for network in _PRIVATE)
 
 
 def _first_and_last(network: IPv4Network | IPv6Network) -> tuple[bytes, bytes]:

@@ -19,6 +19,7 @@ from ._decision import Key as Key
 from ._engine import DEFAULT_TIMEOUT, Engine, wait_for_abandoned
 from ._errors import StoreError
 from ._local import Local
+from ._mistakes import LimitRecord
 from ._report import Hooks, Reporter
 from ._request import Request, check
 from ._reservation import Reservation
@@ -307,9 +308,12 @@ class Limiter:
         engine = Engine(
             store,
             local,
+            self._target.limits if self._target else LimitRecord(),
             self._new_reporter(self._hooks),
             self._max_local_keys,
             default_timeout=not self._timeout,
+            # An outage fails an application's test anyway, and so would a rejected question.
+            learns=self._new_reporter is Reporter,
         )
         if sys.is_finalizing():  # starting a thread would hang
             run(engine.close())

@@ -1,13 +1,13 @@
 """Decides in this process while the store does not, going on from the store's last answers."""
 
 import math
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Container, Hashable, Iterable, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
 from ._backlog import Backlog
 from ._counters import ROUNDING, Answer, Counter, new_counter, still_counting
-from ._decision import Decision, Figures, Source, Status, stored_status
+from ._decision import Decision, FailureMode, Figures, Source, Status, stored_status
 from ._errors import StoreError, concurrent_error
 from ._policies import PolicyMemory
 from ._rule import Rule
@@ -15,6 +15,7 @@ from ._table import Table
 from ._triples import PolicyTriple, RuleTriple, Triple
 
 PLACE_RETRY = 1.0  # seconds to wait for a place: one may be freed at any moment
+_WITHOUT_COUNTING: dict[FailureMode, FailureMode] = {"local": "closed"}
 
 # The caller, the limit's name, the rule's key suffix, and `least`, which keeps policies apart.
 _CounterID = tuple[bytes, str, str, int]
@@ -103,27 +104,29 @@ class Local:
         holder: str = "",
         charges: Sequence[tuple[int, float]] | None = None,
         *,
-        counting: bool = True,
+        mistaken: Container[Triple] = (),
     ) -> Decision:
         """Decide without the store. Without an error there is none, and all limits count here.
 
         `holder` names a reservation, which may take places. With `charges`, each triple takes so
-        many tokens in place of its cost, for a call that was made so many seconds ago. Unless it is
-        `counting`, the failure mode `local` acts as `closed`.
+        many tokens in place of its cost, for a call that was made so many seconds ago. For the
+        `mistaken` triples, the failure mode `local` acts as `closed`.
         """
         has_url = error is not None
         if charges is None and (refusal := self._blocked(triples, error, now)) is not None:
             return refusal
         wanted = []
         for triple, charge in zip(triples, charges or [(0, 0.0)] * len(triples), strict=True):
+            modes = _WITHOUT_COUNTING if triple in mistaken else {}
             if isinstance(triple, RuleTriple):
-                fail = triple.limit.fail if has_url else "local"
+                fail = modes.get(triple.limit.fail, triple.limit.fail) if has_url else "local"
                 status = Status(triple.name, triple.rule, triple.cost, fail, key=triple.key)
                 wanted.append(Wanted(triple.identity, 0, status, *charge))
                 continue
             for each in self.policies.limits(triple, places=bool(holder), has_url=has_url):
                 cost = 1 if each.rule and each.rule.algorithm == "concurrent" else triple.cost
-                status = Status(each.name, each.rule, cost, each.fail, key=triple.key)
+                fail = modes.get(each.fail, each.fail)
+                status = Status(each.name, each.rule, cost, fail, key=triple.key)
                 wanted.append(Wanted(triple.identity, 1, status, *charge))
             if not holder and self.policies.has_places(triple):
                 error = concurrent_error(triple.name)
@@ -131,8 +134,6 @@ class Local:
                 error = StoreError(
                     f"a Limiter without a URL has no policies: give {triple.name!r} a fallback"
                 )
-        if not counting:
-            wanted = [each._replace(status=_closed_if_local(each.status)) for each in wanted]
         with self._lock:
             decision = self.decide(wanted, now, error, charges is not None)
             if holder and decision.allowed and charges is None:
@@ -234,10 +235,6 @@ def blocked(triple: Triple, wait: float | None, error: StoreError | None) -> Dec
     return Decision(False, (status,), status, wait, blocked=True, error=error)
 
 
-def _closed_if_local(status: Status) -> Status:
-    return replace(status, fail="closed") if status.fail == "local" else status
-
-
 def _uncounted(status: Status) -> Status:
     """Apply a failure mode. A rule of 0 needs no count to know that a call is over it."""
     if status.fail == "open":
@@ -255,5 +252,13 @@ def _time_until(counter: Counter, tokens: float) -> float:
 def rank(status: Status) -> tuple[int, float]:
     """Order limits as the server does. An exceeded one would refuse with a working store too."""
     if status.exceeded:
-        return 2, math.inf if status.retry_after is None else status.retry_after
-    return status.source == "fail_closed", -status.share_left
+        return 3, math.inf if status.retry_after is None else status.retry_after
+    if status.source == "fail_closed":
+        return 2, 0
+    # A place says nothing about a caller's quota, so any other limit with figures comes first.
+    has_quota = status.counted and not is_place(status)
+    return has_quota, -status.share_left
+
+
+def is_place(status: Status) -> bool:
+    return status.rule is not None and status.rule.algorithm == "concurrent"

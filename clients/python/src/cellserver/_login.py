@@ -1,11 +1,11 @@
-"""Tells a wrong login from an outage.
+"""Tells a wrong login, or a URL that leads to the wrong thing, from an outage.
 
 A login that the store has rejected, and never accepted, is a mistake in the setup: counting in each
 process would then switch the shared limits off for good. Once a login has worked, a rejection is an
 outage, so that a botched change of passwords stops no site.
 """
 
-from ._errors import Address, StoreError, store_error
+from ._errors import Address, StoreError, mistake, store_error
 from ._resp import ReplyError
 
 _NOT_LOGGED_IN = ("WRONGPASS", "NOAUTH", "DENIED")  # as the reply to any command
@@ -23,8 +23,10 @@ class LoginRecord:
         """The latest rejection, unless a login has worked."""
         return None if self.worked else self._rejection
 
-    def rejected(self, address: Address | None, reply: ReplyError) -> None:
-        self._rejection = store_error(address, reply)
+    def rejected(
+        self, address: Address | None, cause: Exception, remedy: str = "check the URL's login"
+    ) -> None:
+        self._rejection = mistake(store_error(address, cause), remedy)
 
     def first_reply(self, address: Address | None, reply: object) -> None:
         """Go by a command's reply. A proxy may answer the handshake and then want a password."""

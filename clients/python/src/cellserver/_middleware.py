@@ -34,6 +34,9 @@ DECISIONS = "cellserver.decisions"
 # The entry that has its reservation.
 RESERVATION = "cellserver.reservation"
 
+# The entry through which FastAPI's dependencies reach the response.
+EXCHANGE = "cellserver.exchange"
+
 # The decision on a request that has to be counted by its address, and has lost it. Under a key of
 # their own, such requests would give a client that resets its connections a second allowance.
 GONE = Decision(allowed=False)

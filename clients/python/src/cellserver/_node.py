@@ -20,6 +20,7 @@ import select
 import threading
 from asyncio import AbstractEventLoop
 from collections import deque
+from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, Protocol
 from weakref import WeakValueDictionary
@@ -147,6 +148,10 @@ class Node:
         """A store that is too slow for other calls may be fast enough for one with a grace."""
         silence = self._clock - self._answered_at
         return bool(call.grace and self._connection) and silence < self._timeout + call.grace
+
+    def time_taken(self, call: Call) -> float:
+        """Return how much of its timeout a call has used that has just been answered."""
+        return min(max(self._timeout - (call.deadline - self._clock), 0), self._timeout)
 
     def retire(self) -> None:
         """Have a former master's node return its unsent calls to the router. Then close it."""
@@ -359,7 +364,7 @@ class Node:
                 if call.asking:
                     call.asking.grace = call.grace
                 for each in (call.asking, call) if call.asking else (call,):
-                    each.deadline = self._clock + self._timeout
+                    each.deadline = self._clock + self._timeout - call.spent
                     each.written = True
                     sent.append(each)
                     commands.append(encode(each.words))
@@ -399,7 +404,7 @@ class Node:
         code = reply.code if isinstance(reply, ReplyError) else None
         if code in _DEMOTIONS:
             self._demoted = True
-            return call.finish(self._failure(reply))
+            return call.finish(self._failure(reply, [call]))
         # An error too is a prompt answer, which may concern this call alone.
         if self._breaker.failures and not call.done and self._breaker.answered():
             log.info("%s", store_error(self.address, "it answers again"))
@@ -420,7 +425,7 @@ class Node:
         any_due = self._sent and self._sent[0].deadline <= self._clock
         for call in self._expired(self._sent) if any_due else ():
             if not call.done:
-                call.tell(self._failure(_TIMED_OUT, Unanswered))
+                call.tell(self._failure(_TIMED_OUT, [call], Unanswered))
                 self._to_wake.append(call)
             if call is self._sent[0]:  # any other stays in the order of the replies
                 if not self._overdue:
@@ -430,7 +435,7 @@ class Node:
         if self._unsent and not self._takes_calls() and self._connect_by <= self._clock:
             for call in self._expired(self._unsent):
                 self._unsent.remove(call)
-                self._finish(call, self._failure(_TIMED_OUT))
+                self._finish(call, self._failure(_TIMED_OUT, [call]))
 
     def _expired(self, calls: deque[Call]) -> list[Call]:
         expired = []
@@ -463,7 +468,7 @@ class Node:
             return
         self._connect_by = 0.0
         if isinstance(result, Exception):
-            error = self._failure(result)
+            error = self._failure(result, self._unsent)
             while self._unsent and not self._retired:
                 self._finish(self._unsent.popleft(), error)
             return
@@ -485,21 +490,22 @@ class Node:
     def _repeat(self, cause: object, unwritten_bytes: int) -> None:
         """Queue the sent calls that may be sent again although the store may have run them."""
         askings = {call.asking for call in self._sent}
-        failed = False
+        failed = []
         while self._sent:
             call = self._sent.pop()
             unwritten_bytes -= len(encode(call.words))
             if call in askings:  # it is written with its call
                 continue
             call.in_doubt |= unwritten_bytes < 0
-            failed |= call.requeued
+            if call.requeued:
+                failed.append(call)
             if call.requeued or call.done or (call.in_doubt and (call.left or not call.repeatable)):
                 self._finish(call, store_error(self.address, cause))
             else:
                 call.requeued = True
                 self._unsent.appendleft(call)
         if failed:
-            self._failure(cause)
+            self._failure(cause, failed)
 
     def _take_back(self, cause: Exception) -> None:
         """Treat the unanswered calls as never written, since the closing notice has come."""
@@ -515,14 +521,14 @@ class Node:
             if call.done:  # a failure mode has decided for its caller
                 self._finish(call, store_error(self.address, cause))
             elif call.notices >= _MAX_NOTICES:
-                self._finish(call, self._failure(cause))
+                self._finish(call, self._failure(cause, [call]))
             else:
                 self._unsent.appendleft(call)
 
     def _disconnect(self, cause: object) -> None:
         """Drop the connection. The store may have run the calls that are still on it."""
         if self._overdue or self._sent:
-            error = self._failure(cause, Unanswered)
+            error = self._failure(cause, [*self._overdue, *self._sent], Unanswered)
             while self._overdue or self._sent:
                 self._finish((self._overdue or self._sent).popleft(), error)
         if connection := self._connection:
@@ -535,9 +541,12 @@ class Node:
         call.finish(result)
         self._to_wake.append(call)
 
-    def _failure(self, cause: object, kind: type[StoreError] = NotRun) -> StoreError:
+    def _failure(
+        self, cause: object, calls: Sequence[Call], kind: type[StoreError] = NotRun
+    ) -> StoreError:
         """Tell the breaker and the router of a failure, and return it as an error."""
         error = store_error(self.address, cause, kind)
-        self._breaker.failed(error)
+        if not (calls and all(call.incidental for call in calls)):
+            self._breaker.failed(error)
         self._router.suspect()
         return error

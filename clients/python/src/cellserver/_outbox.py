@@ -4,6 +4,8 @@ A plain charge is written at most once, and a settlement until it has an answer.
 three ways: the store confirms it, it is reported as dropped, or a reset removes it. A thread runs
 while any of them waits.
 
+A check first sends what is kept for its callers and limits, so that the store decides with that.
+
 The cost of a check that a failure mode has allowed becomes such a charge, once it is certain that
 the store has not counted that check.
 
@@ -36,6 +38,8 @@ _FLUSH_INTERVAL = 0.25  # seconds
 _POLL_INTERVAL = 0.01  # seconds between two looks at commands that are under way
 _BATCH = 256  # keys and tickets
 _REFUSED_BATCH = 16  # refused ones that a flush tries, to learn whether the store has room again
+_HANDOVER_PAUSE = 0.001  # seconds between two looks at debts that another thread is sending
+_HANDOVER_LOOKS = 100  # that thread may be the very one which a signal's handler has interrupted
 _CLOSE_TIMEOUT = 1.0  # seconds for which closing goes on trying
 
 _CLOSED = "the limiter was closed"
@@ -46,6 +50,7 @@ _UNCONFIRMED = "the store did not confirm the settlement in time"
 _CHECK_IN_DOUBT = "the check was sent and got no valid reply, so the store may have counted it"
 
 Debt = Charge | Settlement
+_Count = tuple[bytes, str | None]  # a caller, with its policy if it has one
 _Queue = OrderedDict[Words, list[Any]]  # by target: the parts of a key's charges, or one settlement
 
 
@@ -65,6 +70,8 @@ class Outbox:
         self._pid = os.getpid()
         self._lock = threading.RLock()  # the garbage collector may settle at any point
         self._kept: _Queue = OrderedDict()  # until the store answers
+        # The targets for each count that are in that queue, or have left it and are not submitted.
+        self.owing: dict[_Count, set[Words]] = {}
         self._refused: _Queue = OrderedDict()  # until a full store has room
         self._sent: dict[Call, _Sent] = {}  # until its result has been dealt with
         self._unattended: deque[Call] = deque()  # those of them that no caller waits for
@@ -99,6 +106,47 @@ class Outbox:
                 call.flush()
             self._watch([call for _, call in waiting])
         return outcomes
+
+    def send_first(self, triples: Sequence[Triple], grace: float) -> Steps[Call | None]:
+        """Submit what is kept for the triples, so that a command which follows cannot overtake it.
+
+        Return the last probe, if any was needed. It has `spent` the time that all have taken.
+        """
+        probe, spent = None, 0.0
+        for _ in "charges", "the refunds behind them":
+            with self._lock:
+                targets = self._targets(triples)
+                first = next((parts[0] for t in targets if (parts := self._kept.get(t))), None)
+            if not first:
+                break
+            probe = Call(first.probe(), first.caller)
+            probe.grace, probe.spent = grace, spent
+            self._store.submit(probe)
+            yield probe
+            if not is_answer(probe.outcome):
+                return probe
+            probe.spent = spent = probe.node.time_taken(probe) if probe.node else 0
+            self._collect()  # a refund must see whether an earlier charge was refused
+            for target in self._targets(triples):
+                self._release(self._kept, target, probe.outcome, spent)
+        for _ in range(_HANDOVER_LOOKS):
+            if all(target in self._kept for target in self._targets(triples)):
+                break
+            yield _HANDOVER_PAUSE
+        return probe
+
+    def _targets(self, triples: Sequence[Triple]) -> list[Words]:
+        with self._lock:
+            return [each for t in triples for each in list(self.owing.get(_count(t), ()))]
+
+    def _note_gone(self, debt: Debt) -> None:
+        """Take a debt's target out of `owing`, unless more has been kept for it since."""
+        with self._lock:
+            for count in _counts(debt) if debt.target not in self._kept else ():
+                targets = self.owing.get(count, set())
+                targets.discard(debt.target)
+                if not targets:
+                    self.owing.pop(count, None)
 
     def _start(self, debts: Iterable[Debt], *, attended: bool = False) -> list[tuple[Debt, Call]]:
         started = []
@@ -252,6 +300,8 @@ class Outbox:
             elif not parts:  # or else it repeats an ID
                 parts.append(debt)
             _put_back(queue, debt.target, parts)
+            for count in _counts(debt) if queue is self._kept else ():
+                self.owing.setdefault(count, set()).add(debt.target)
         self._start_thread()
         return expired
 
@@ -269,6 +319,7 @@ class Outbox:
                         debt.forget(triple)
                     elif triple.same_count(debt.triple):
                         queue.pop(target, None)
+                        self._note_gone(debt)
 
     def flush(self) -> Steps[None]:
         """Send what is kept, until a batch gets nowhere. It only sleeps, and holds no debt then."""
@@ -319,26 +370,30 @@ class Outbox:
             self._store.submit(probe)
         return probes
 
-    def _release(self, queue: _Queue, target: Words, probed: Any) -> list[Call] | None:
+    def _release(
+        self, queue: _Queue, target: Words, probed: Any, spent: float = 0
+    ) -> list[Call] | None:
         """Send what waits for a target, and return the calls. Return None if it has to wait on."""
-        now = time.time()
-        # Only the debt itself can tell whether it needs memory. Settling an open ticket never does.
-        answered = isinstance(probed, NoRoom) or not isinstance(probed, NotRun | Unanswered)
-        with self._lock:
-            parts = queue.pop(target, [])  # a reset may have removed it
-            expired = [part for part in parts if not part.due(now)]
-            parts = [part for part in parts if part.due(now)]
-            # A refund waits for the next batch, since it may be for the tokens of these charges.
-            charges = [part for part in parts if not _is_refund(part)]
-            ready = (charges or parts) if answered else []
-            if len(ready) < len(parts):
-                rest = list(filter(_is_refund, parts)) if ready else parts
-                _put_back(queue, target, rest)  # at the end, so that it holds up no other master's
-            debts = [part.due(now) for part in ready]
-            calls = [self._prepare(debt) for debt in debts]
-        for debt, call in zip(debts, calls, strict=True):
-            call.urgent = True
-            self._submit(debt, call)
+        now, taken = time.time(), []
+        try:
+            with self._lock:
+                taken = queue.pop(target, [])  # a reset or another thread may have removed it
+                expired = [part for part in taken if not part.due(now)]
+                parts = [part for part in taken if part.due(now)]
+                # A refund waits for the next batch: it may be for the tokens of these charges.
+                charges = [part for part in parts if not _is_refund(part)]
+                ready = (charges or parts) if is_answer(probed) else []
+                if len(ready) < len(parts):
+                    rest = list(filter(_is_refund, parts)) if ready else parts
+                    _put_back(queue, target, rest)  # at the end, to hold up no other master's
+                debts = [part.due(now) for part in ready]
+                calls = [self._prepare(debt) for debt in debts]
+            for debt, call in zip(debts, calls, strict=True):
+                call.urgent, call.spent = True, spent
+                self._submit(debt, call)
+        finally:
+            if taken and queue is self._kept:
+                self._note_gone(taken[0])
         self._watch(calls)
         for part in expired:
             self.keep(self._expire(part))
@@ -396,6 +451,7 @@ class Outbox:
                 kept = [part for queue in queues for parts in queue.values() for part in parts]
                 for queue in queues:
                     queue.clear()
+                self.owing.clear()
             for call in list(self._sent):
                 if not call.ended:  # its node's thread cannot run, as at the interpreter's end
                     call.finish(Unanswered(f"{_CLOSED} before the reply"))
@@ -403,6 +459,21 @@ class Outbox:
             self.keep(kept)  # which now drops them
             self._collect_checks()
             self._reporter.closed()
+
+
+def is_answer(probed: Any) -> bool:
+    """Only a debt itself can tell whether it needs memory. Settling an open ticket never does."""
+    return isinstance(probed, NoRoom) or not isinstance(probed, NotRun | Unanswered)
+
+
+def _count(triple: Triple) -> _Count:
+    return triple.caller, triple.policy
+
+
+def _counts(debt: Debt) -> list[_Count]:
+    if isinstance(debt, Charge):
+        return [_count(debt.triple)]
+    return [_count(line.triple) for line in debt.lines]
 
 
 def _is_refund(debt: Debt) -> bool:

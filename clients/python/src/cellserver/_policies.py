@@ -27,6 +27,7 @@ class Terms(NamedTuple):
 
 
 _UNKNOWN = Terms((), (), False)
+_NEVER_TOLD = None, 0.0
 
 
 class PolicyMemory:
@@ -34,26 +35,40 @@ class PolicyMemory:
         self._backlog = backlog
         self._lock = backlog.lock
         self._identities: Table[tuple[bytes, str], Terms] = Table(size)
-        self._plans: Table[str, Terms] = Table(size)
+        self._plans: Table[str, tuple[Terms, float]] = Table(size)  # with when they were told
         self._counters: Table[tuple[str, str], None] = Table(_MAX_COUNTERS)
 
-    def remember(self, triple: PolicyTriple, terms: Terms) -> None:
+    def remember(self, triple: PolicyTriple, terms: Terms, now: float) -> None:
         """This is a write for the backlog."""
         self._identities.put((triple.identity, triple.name), terms)
-        if self._plans.entries.get(triple.form.plan) is not terms:
+        self.learn(triple.form.plan, terms, now)
+
+    def learn(self, plan: str, terms: Terms, now: float) -> None:
+        """Take them for the plan's, unless they are assigned. This is a write for the backlog."""
+        if self._plans.entries.get(plan, _NEVER_TOLD)[0] is not terms:
             self._note(terms.limits)
         if not terms.assigned:
-            self._plans.put(triple.form.plan, terms)
+            self._plans.put(plan, (terms, now))
 
-    def recall(self, triple: PolicyTriple, *, places: bool = False) -> Terms:
-        """Return the identity's assigned terms, or else its plan's, its last, or empty ones.
+    def told_at(self, plan: str) -> float:
+        """Return the Unix time at which a reply last showed a plan's limits, or 0."""
+        with self._lock:
+            self._backlog.catch_up()
+            return self._plans.entries.get(plan, _NEVER_TOLD)[1]
 
-        Unless the call can take `places`, a policy on requests in flight is as good as unknown.
+    def recall(self, triple: PolicyTriple, *, places: bool = False, exact: bool = False) -> Terms:
+        """Return the identity's assigned terms, or else its plan's, its last, or the policy's own.
+
+        They are empty if none is known. The policy's own are not `exact` for a plan, which may have
+        longer limits. Unless the call can take `places`, a policy on requests in flight is as good
+        as unknown.
         """
         with self._lock:
             self._backlog.catch_up()
             terms = self._identities.entries.get((triple.identity, triple.name))
-            plan = self._plans.entries.get(triple.form.plan)
+            plan, _ = self._plans.entries.get(triple.form.plan, _NEVER_TOLD)
+            if not (plan or terms or exact):
+                plan, _ = self._plans.entries.get(triple.name, _NEVER_TOLD)
         if plan and not terms:
             terms = Terms(plan.limits, plan.rules, False)
         elif plan and terms and not terms.assigned:

@@ -6,8 +6,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from ._call import Call
-from ._commands import needs_reserve, policy_id, rejected_policy
+from ._commands import needs_reserve, rejected_policy
 from ._errors import StoreError
+from ._mistakes import LimitRecord
 from ._store import Store
 from ._table import Table
 from ._triples import PolicyTriple, Triple
@@ -25,8 +26,9 @@ class _Rejection:
 
 
 class Rejections:
-    def __init__(self, store: Store | None) -> None:
+    def __init__(self, store: Store | None, record: LimitRecord) -> None:
         self._store = store
+        self._record = record
         self._lock = threading.RLock()
         self._known: Table[str, _Rejection] = Table(_MAX_POLICIES)
 
@@ -37,6 +39,7 @@ class Rejections:
         """Report whether the outcome of a command is the rejection of a policy."""
         if (name := rejected_policy(outcome)) is None:
             return False
+        self._record.note_rejection((), outcome)
         with self._lock:
             self._known.put(name, _Rejection(outcome, time.time()))
         return True
@@ -45,7 +48,7 @@ class Rejections:
         """Return the error that the store has for it. A probe checks that, and nobody waits."""
         if not (self and self._store and isinstance(triple, PolicyTriple)):
             return None
-        name, now = policy_id(triple.name), time.time()
+        name, now = triple.form.label, time.time()
         with self._lock:
             known = self._known.entries.get(name)
             if not known:

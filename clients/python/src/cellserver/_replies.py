@@ -196,6 +196,11 @@ class _Layout:
 _layout = lru_cache(maxsize=1024)(_Layout)
 
 
+def terms_in(reply: Any, policy: str) -> Terms:
+    """Return the terms in the reply for one policy. It raises as `read` does."""
+    return _layout((policy,), *map(_constants, reply[3])).standings[0].terms
+
+
 def _read_limits(
     triples: Sequence[Any], reply: Any, charged: bool, local: Local, now: float
 ) -> Decision:
@@ -236,7 +241,7 @@ def _write_limits(
             terms = terms._replace(blocked_until=now + (wait or math.inf), banned=barred[i])
         elif ban:
             terms = terms._replace(blocked_until=now + ban, banned=True)
-        local.policies.remember(triples[i], terms)
+        local.policies.remember(triples[i], terms, now)
 
 
 def _barred(layout: _Layout, index: int) -> dict[int, bool]:

@@ -14,6 +14,8 @@ from ._triples import RuleTriple, Triple
 log = logging.getLogger("cellserver")
 
 _LOG_INTERVAL = 10.0  # seconds between two warnings of a kind
+_MISTAKE_INTERVAL = 60.0  # seconds between two errors about mistakes in the setup
+_MAX_MISTAKES = 16  # that are logged at once; a name or a peer may come from a request
 _MAX_LIMITS = 1024  # that are compared with each other; a rule may come from a request
 
 
@@ -34,6 +36,8 @@ class Reporter:
     def __init__(self, hooks: Hooks) -> None:
         self._hooks = hooks
         self._warned: dict[str, float] = {}  # by kind
+        self._mistakes: set[str] = set()
+        self._next_mistake = 0.0
         self._failed_checks = 0  # these three count since their last warning
         self._failed_charges = 0
         self._dropped_charges = 0
@@ -56,12 +60,23 @@ class Reporter:
         return decision
 
     def failed(self, error: StoreError, triples: Sequence[Triple], *, charge: bool) -> None:
+        if error._detail:
+            return self._mistake(str(error))
         self._failed_checks += not charge
         self._failed_charges += charge
         message = "the store did not decide, so failure modes did (checks: %d, charges: %d): %r"
         if self.warn(message, self._failed_checks, self._failed_charges, str(error)):
             self._failed_checks = 0
             self._failed_charges = 0
+
+    def _mistake(self, cause: str) -> None:
+        now = time.monotonic()
+        if cause not in self._mistakes and len(self._mistakes) < _MAX_MISTAKES:
+            self._mistakes.add(cause)
+        elif now < self._next_mistake:
+            return
+        self._next_mistake = now + _MISTAKE_INTERVAL
+        log.error("a mistake in the setup refuses calls, unless they fail open: %r", cause)
 
     def dropped(self, name: str, tokens: int, cause: StoreError) -> None:
         if not tokens:
@@ -82,14 +97,6 @@ class Reporter:
 
     def without_url(self) -> None:
         self.warn("this Limiter has no URL, so each process counts by itself", every=math.inf)
-
-    def wrong_login(self, error: StoreError) -> None:
-        self.warn(
-            "the URL's login is wrong and has never worked, so calls are refused unless they fail"
-            " open: %r",
-            str(error),
-            every=math.inf,
-        )
 
     def lacking(self, error: StoreError) -> None:
         self.warn(

@@ -22,6 +22,7 @@ from ._commands import (
 from ._decision import Decision
 from ._engine import Engine, switched_off
 from ._errors import NoRoom, NotRun, Rejected, StoreError, concurrent_error
+from ._local import rank
 from ._outbox import Debt
 from ._renewals import RESERVATION_TTL_MS, Places, Ticket, new_ticket_name
 from ._replies import leases
@@ -48,6 +49,7 @@ class _Step:
     state: State = "unsent"
     name: str = field(default_factory=new_ticket_name)  # of its ticket
     asked: float = 0.0  # Unix seconds
+    probe: Call | None = None  # as in Engine.ask
     call: Call | None = None  # that asked for its decision
     decision: Decision | None = None
     ticket: Ticket | None = None
@@ -63,9 +65,11 @@ def check(
     It reports the decision, unless that is only one try of a waiting call.
     """
     first, several, decision = triples[0], len(triples) > 1, None
-    if _fit_one_check(engine, triples) if several else not (first.zero or first.unlimited):
+    is_special = first.zero or first.unlimited or first.unlisted
+    if not is_special and (not several or _fit_one_check(engine, triples)):
+        probe = (yield from engine.pay_first(triples, deadline)) if engine.owing else None
         name, command = check_command(triples)
-        call = engine.ask(command, triples, deadline)
+        call = engine.ask(command, triples, deadline, probe)
         if engine.store:
             yield call
         # A policy that the store rejects must not keep it from deciding on the others.
@@ -82,7 +86,7 @@ def _fit_one_check(engine: Engine, triples: Sequence[Triple]) -> bool:
     """Report whether they are rules that count, or policies that the store takes, of one caller."""
     identity, kind = triples[0].identity, type(triples[0])
     for t in triples:
-        if t.zero or t.unlimited or t.identity != identity or type(t) is not kind:
+        if t.zero or t.unlimited or t.unlisted or t.identity != identity or type(t) is not kind:
             return False
     rejections = engine.rejections
     return not (rejections and any(rejections.of(t, False) for t in triples))
@@ -130,6 +134,9 @@ class Request:
         """Decide. A plain check that is `undoable` can be cancelled exactly for a few seconds."""
         if (refusal := switched_off(self._triples)) is not None:
             return refusal
+        if (mistaken := self.engine.unlisted(self._triples, reserving=self._reserving)) is not None:
+            self._triples = ()  # it takes nothing, so there is nothing to give back
+            return mistaken
         # An unlimited rule has no say in a check, and is charged afterwards.
         asked = [t for t in self._triples if t.stored and (self._reserving or not t.unlimited)]
         rejected, asked = self._set_apart(asked)  # they go first: undoing them takes no round trip
@@ -138,6 +145,8 @@ class Request:
         try:
             while pending:
                 step = pending.popleft()
+                if self.engine.owing and not step.rejection:
+                    step.probe = yield from self.engine.pay_first(step.triples, self._deadline)
                 self._steps.append(step)
                 instead = None
                 if step.rejection:
@@ -226,7 +235,7 @@ class Request:
             return _split(step.triples, self._plain_command, "plain")
         if engine.store and step.ticket:
             step.state = "unconfirmed"
-        step.call = call = engine.ask(command, step.triples, self._deadline)
+        step.call = call = engine.ask(command, step.triples, self._deadline, step.probe)
         if engine.store:
             yield call
         outcome = call.outcome
@@ -286,7 +295,7 @@ class Request:
         if not self._reserving:
             step.state = "unsent"  # until it passes: a check that times out may still be charged
         name, command = check_command(triples)
-        step.call = call = self.engine.ask(command, triples, self._deadline)
+        step.call = call = self.engine.ask(command, triples, self._deadline, step.probe)
         if self.engine.store:
             yield call
         if instead := self._without_rejected(step, call.outcome, "plain"):
@@ -323,6 +332,27 @@ class Request:
                 here += self._settle_here(step, costs)
                 debts += self._debts(step, costs)
         return here + (yield from self.engine.pay(debts))
+
+    def correct(
+        self, booked: Mapping[Triple, int], costs: Mapping[Triple, int]
+    ) -> Steps[list[Decision]]:
+        """Charge or refund what the costs have changed by since they were settled."""
+        engine, now = self.engine, time.time()
+        debts: list[Debt] = []
+        for step in self._steps:
+            if not (
+                lines := [
+                    Line(t, booked[t], costs[t]) for t in step.triples if booked[t] != costs[t]
+                ]
+            ):
+                continue
+            if engine.outbox:
+                late = Settlement(step.name, lines, True, step.asked, now, now)
+                debts += engine.outbox.as_charges(late)
+            else:
+                charges = [line.difference(now - step.asked) for line in lines]
+                engine.local.fail([line.triple for line in lines], None, now, step.name, charges)
+        return engine.pay(debts)
 
     def _settle_here(self, step: _Step, costs: Mapping[Triple, int]) -> list[Decision]:
         """Free the step's places, and correct the local counts if they have allowed it."""
@@ -381,6 +411,6 @@ def joined(decisions: Sequence[Decision], triples: Sequence[Triple]) -> Decision
         return decisions[0]
     statuses = (status for decision in decisions for status in decision.limits)
     limits = tuple(sorted(statuses, key=lambda status: triples.index(owner(status, triples))))
-    decisive = min(limits, key=lambda status: status.share_left, default=None)
+    decisive = max(limits, key=rank, default=None)
     error = next((decision.error for decision in decisions if decision.error), None)
     return Decision(True, limits, decisive, error=error)

@@ -5,9 +5,10 @@ import os
 import threading
 import weakref
 from collections.abc import Callable, Sequence
+from contextlib import closing
 from functools import partial
 
-from ._call import Steps, run, run_async, run_without_waiting
+from ._call import Call, Steps, run, run_async, run_without_waiting
 from ._decision import Decision, Refused, validate_cost
 from ._engine import Engine
 from ._errors import StoreError
@@ -50,6 +51,8 @@ class Reservation:
         self._pid = 0  # of the process that has taken it
         self._settled = False
         self._closed = False  # it was the closing of the limiter that settled it
+        self._booked: dict[Triple, int] | None = None  # the costs at the end of its response
+        self._unawaited: Call | None = None  # that has settled those, if its caller has left
 
     @property
     def decision(self) -> Decision:
@@ -124,6 +127,23 @@ class Reservation:
             if not self._settled:
                 self._reported = dict.fromkeys(range(len(self._triples)), 0)
         run_without_waiting(self._settle(None))
+
+    def _end(self) -> Steps[None]:
+        """Settle because the response has ended, although the application may go on.
+
+        A background task may still report costs, and settling once more then books the difference.
+        """
+        with self._lock:
+            if self._settled or self._booked is not None:
+                return
+            self._booked = costs = self._costs()
+        with closing(self._settlement(costs)) as steps:
+            for step in steps:
+                try:
+                    yield step
+                except GeneratorExit:
+                    self._unawaited = step if isinstance(step, Call) else None
+                    raise
 
     def _close(self) -> None:
         with self._lock:
@@ -217,16 +237,26 @@ class Reservation:
 
     def _book(self, costs: dict[Triple, int]) -> Steps[None]:
         assert self._request
-        engine = self._request.engine
-        steps = self._request.settle(costs)
         try:
+            if self._booked is None:
+                yield from self._settlement(costs)
+                return
+            if costs != self._booked:
+                yield from self._request.correct(self._booked, costs)
+            if call := self._unawaited:  # a test of the application may look at the store next
+                call.left = False
+                yield call
+        finally:
+            # Only now, or closing could end before the settlement has reached the outbox.
+            self._request.engine.reservations.pop(id(self), None)
+
+    def _settlement(self, costs: dict[Triple, int]) -> Steps[None]:
+        assert self._request
+        engine = self._request.engine
+        with closing(self._request.settle(costs)) as steps:
             first = next(steps, None)
             if engine.place_lines:  # the settlement is queued, so no try can overtake it
                 engine.place_lines.freed(id(self), self._triples)
             if first is not None:
                 yield first
                 yield from steps
-        finally:
-            steps.close()
-            # Only now, or closing could end before the settlement has reached the outbox.
-            engine.reservations.pop(id(self), None)

@@ -7,7 +7,7 @@ from dataclasses import replace
 from ._call import Steps
 from ._decision import Decision, Status
 from ._engine import Engine
-from ._local import PLACE_RETRY
+from ._local import PLACE_RETRY, is_place
 from ._place_line import PlaceWaiter
 from ._process import monotonic
 from ._triples import Triple, owner
@@ -55,7 +55,7 @@ class WaitingReservation(InLine):
             decision = yield from attempt(self._deadline)
             if not (decision.retry_after and (by := decision.decisive)):
                 return decision
-            if _is_place(by) and decision.retry_after <= PLACE_RETRY:  # a longer wait is a ban's
+            if is_place(by) and decision.retry_after <= PLACE_RETRY:  # a longer wait is a ban's
                 no_place, self._retry_at = decision, -math.inf
                 engine.lines.leave(waiter)
                 engine.place_lines.refused(self._for_place, owner(by, self._triples), by)
@@ -83,9 +83,5 @@ class WaitingReservation(InLine):
 
     def _places(self, decision: Decision) -> dict[Triple, Status]:
         """Return the limit with the fewest free places in each policy."""
-        places = sorted(filter(_is_place, decision.limits), key=lambda status: -status.remaining)
+        places = sorted(filter(is_place, decision.limits), key=lambda status: -status.remaining)
         return {owner(status, self._triples): status for status in places}
-
-
-def _is_place(status: Status) -> bool:
-    return status.rule is not None and status.rule.algorithm == "concurrent"

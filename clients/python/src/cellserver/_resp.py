@@ -28,6 +28,10 @@ class ReplyError(Exception):
         return str(self).startswith("ERR max number of clients")
 
 
+class NotRESP(ValueError):
+    """The peer is another kind of server."""
+
+
 def encode(command: Command) -> bytes:
     if isinstance(command, bytes):
         return command
@@ -125,7 +129,7 @@ def _decode_one(data: bytes, at: int) -> tuple[Any, int]:
     if kind == _ERROR:
         return ReplyError(line.decode(errors="replace")), at
     if kind not in (_ARRAY, _BULK, _PUSH):
-        raise ValueError("the server does not speak the Redis protocol")
+        raise NotRESP("the server does not speak the Redis protocol")
     length = int(line)
     if length < 0:
         return None, at

@@ -7,6 +7,8 @@ from ._connect import Connection, Connector, announced
 from ._errors import Address, StoreError, store_error
 from ._url import Target
 
+_UNKNOWN_NAME = "this Sentinel does not know the URL's master_set"
+
 
 class _NoMasterNamed(StoreError):
     """No Sentinel answered, or none that did knows the master."""
@@ -19,6 +21,7 @@ class Sentinels:
         self._name = target.master_set
         self._addresses = target.addresses  # the one that last named a master is first
         self._connector = connector
+        self._logins = target.logins
         self._polled: tuple[Connection, Address] | None = None
 
     def connect(self, last: Address | None) -> tuple[Connection, Address]:
@@ -78,6 +81,8 @@ class Sentinels:
         except StoreError as error:
             if failed:
                 raise next(iter(failed.values())) from None
+            if _UNKNOWN_NAME in str(error):
+                self._logins.rejected(None, error, "check that name")
             raise _NoMasterNamed(f"no Sentinel named a master: {error}") from None
         self._addresses = tuple(sorted(self._addresses, key=lambda each: each != asked))
         return (sentinel, asked), results[0]
@@ -85,7 +90,7 @@ class Sentinels:
     def _ask(self, sentinel: Connection, asked: Address) -> Address:
         found = sentinel.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", self._name)
         if not found or not (master := announced(found[0].decode(), found[1], asked)):
-            raise ValueError("this Sentinel does not know the URL's master_set")
+            raise ValueError(_UNKNOWN_NAME)
         return master
 
     def _open(self, master: Address) -> Connection:

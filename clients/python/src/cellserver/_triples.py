@@ -21,11 +21,13 @@ from ._decision import (
 )
 from ._resp import Words, bulk_strings
 from ._rule import is_concurrent, read_rule
+from ._unlisted import MARK
 
 Cost = int | Mapping[str, int]  # a bare number, or numbers by the name of a limit or policy
 
 _MAX_PLAIN_BYTES = 96  # the longest escaped key or name that is stored as text
 _MAX_IDENTITY_BYTES = 1024  # the longest that is sent as it is, and that is kept in memory
+_MARK_BYTES = len(MARK)  # most keys are shorter, and need no search for it
 
 _SPECIAL_IN_KEY = re.compile(rb"[^!-~]|[%{}]")
 _SPECIAL_IN_NAME = re.compile(rb"[^!-~]|[%{}:]")
@@ -45,15 +47,21 @@ def _escaped(text: bytes, special: re.Pattern[bytes]) -> bytes:
     return _hashed(text)
 
 
+def policy_id(name: str) -> str:
+    """Return what an error reply preserves of a name. That is all of any that a policy can have."""
+    return re.sub(r"(?s)[^!-~].*", " ", name)[:128]
+
+
 class _RuleForm:
     """What all calls with one name and rule have in common."""
 
-    __slots__ = ("in_milliseconds", "in_seconds", "key_end", "key_suffix", "rule", "word")
+    __slots__ = ("in_milliseconds", "in_seconds", "key_end", "key_suffix", "label", "rule", "word")
 
     def __init__(self, name: str, text: str) -> None:
         self.rule = rule = read_rule(text)
         self.key_suffix = rule.key_suffix
         escaped = _escaped(to_bytes(name), _SPECIAL_IN_NAME)
+        self.label = "/" + escaped.decode()  # short, and apart from that of any policy
         self.key_end = b"}:%b:%b" % (escaped, rule.key_suffix.encode())
         # The rule, encoded for CL.PTHROTTLE, for CL.MTHROTTLE, and for the commands with triples.
         self.in_milliseconds = bulk_strings(*rule.arguments(1))
@@ -64,14 +72,16 @@ class _RuleForm:
 class _PolicyForm:
     """What all calls with one policy and plan have in common."""
 
-    __slots__ = ("argument", "name", "plan", "word")
+    __slots__ = ("argument", "label", "name", "plan", "plans", "word")
 
     def __init__(self, text: str) -> None:
         self.name = Policy(text).base_name
+        self.label = policy_id(self.name)
         # A plan may come from a request. The server would take one with a slash for a rule. No
         # plan has either character or that length, so an unknown one stays unknown.
         self.argument = text[:MAX_POLICY_LENGTH].replace("/", "?")
         self.plan = self.argument.lower()  # with the policy's name
+        self.plans = {self.plan, self.plan.partition(":")[0]}  # that an outage may go by
         self.word = bulk_strings(self.argument)
 
 
@@ -92,6 +102,7 @@ class RuleTriple:
         "name",
         "rule",
         "unlimited",
+        "unlisted",
         "zero",
     )
 
@@ -106,6 +117,7 @@ class RuleTriple:
         self.rule = rule = form.rule
         self.unlimited = rule.unlimited
         self.zero = not rule.count
+        self.unlisted = len(text) > _MARK_BYTES and MARK in text
         self.identity = _escaped(text, _SPECIAL_IN_KEY)  # the caller in this process's counts
         self.key = key if len(text) <= _MAX_IDENTITY_BYTES else self.identity.decode()
         self.caller = b"".join((prefix, b"{", self.identity, form.key_end))
@@ -133,7 +145,18 @@ class RuleTriple:
 class PolicyTriple:
     """A Policy for one caller."""
 
-    __slots__ = ("argument", "caller", "cost", "form", "identity", "key", "limit", "name", "policy")
+    __slots__ = (
+        "argument",
+        "caller",
+        "cost",
+        "form",
+        "identity",
+        "key",
+        "limit",
+        "name",
+        "policy",
+        "unlisted",
+    )
 
     unlimited = False
     zero = False
@@ -141,6 +164,7 @@ class PolicyTriple:
 
     def __init__(self, key: Key, policy: Policy) -> None:
         text = to_bytes(key)
+        self.unlisted = len(text) > _MARK_BYTES and MARK in text
         if len(text) > _MAX_IDENTITY_BYTES:
             text = _hashed(text)
             key = text.decode()

@@ -7,6 +7,7 @@ from urllib.parse import parse_qs, unquote, urlsplit
 
 from ._errors import Address
 from ._login import LoginRecord
+from ._mistakes import LimitRecord
 from ._resp import Words
 
 _PARAMETERS = ("addr", "db", "master_set", "sentinel_username", "sentinel_password")
@@ -43,8 +44,9 @@ class Target:
     login: list[Words]  # the first commands on a connection
     master_set: str  # if set, the addresses are those of Sentinels
     sentinel_login: list[Words]
-    # It belongs to the URL and not to a connection, so closing and forking keep it.
+    # These belong to the URL and not to a connection, so closing and forking keep them.
     logins: LoginRecord = field(default_factory=LoginRecord)
+    limits: LimitRecord = field(default_factory=LimitRecord)
 
 
 def parse_url(text: str, tls: ssl.SSLContext | None) -> Target:

@@ -1,22 +1,27 @@
 """ASGI middleware, for FastAPI, Starlette, Django and any other application on asyncio."""
 
-from collections.abc import Awaitable, Callable, Iterable, MutableMapping
-from contextlib import nullcontext
+from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from itertools import compress, repeat
 from operator import is_not
 from typing import Any
 
 from ._decision import Decision, Refused
+from ._ending import Ending, Message, Receive, Send
 from ._http import EXPOSE_HEADERS, header_changes, refusal
 from ._keys import header_lines
-from ._middleware import DECISIONS, RESERVATION, Limiting, Reserving, awaited, decisions_in
+from ._middleware import (
+    DECISIONS,
+    EXCHANGE,
+    RESERVATION,
+    Limiting,
+    Reserving,
+    awaited,
+    decisions_in,
+)
 
 __all__ = ["RateLimitMiddleware", "ReserveMiddleware", "refusal_response"]
 
-_Message = MutableMapping[str, Any]
-_Receive = Callable[[], Awaitable[_Message]]
-_Send = Callable[[_Message], Awaitable[None]]
 _Application = Callable[..., Awaitable[None]]
 
 _DENIAL = "websocket.http.response"  # the extension that answers a handshake with any status
@@ -34,24 +39,22 @@ class RateLimitMiddleware(Limiting[_Application]):
     application finds the request's decisions in `scope["cellserver.decisions"]`.
     """
 
-    async def __call__(self, scope: _Message, receive: _Receive, send: _Send) -> None:
+    async def __call__(self, scope: Message, receive: Receive, send: Send) -> None:
         if scope["type"] not in ("http", "websocket"):
             return await self.app(scope, receive, send)
         # The specification asks for a copy. Its headers may be an iterator, which can be read once.
         inner = {**scope, "headers": list(scope.get("headers") or ())}
         await self._limit(scope, inner, receive, send)
 
-    async def _limit(
-        self, scope: _Message, inner: _Message, receive: _Receive, send: _Send
-    ) -> None:
+    async def _limit(self, scope: Message, inner: Message, receive: Receive, send: Send) -> None:
         await self._respond(scope, inner, receive, send, await self._settings.acheck(inner))
 
     async def _respond(
         self,
-        scope: _Message,
-        inner: _Message,
-        receive: _Receive,
-        send: _Send,
+        scope: Message,
+        inner: Message,
+        receive: Receive,
+        send: Send,
         decision: Decision | None,
     ) -> None:
         settings = self._settings
@@ -69,7 +72,7 @@ class RateLimitMiddleware(Limiting[_Application]):
 
         passed = dict(scope)
 
-        async def send_with_headers(message: _Message) -> None:
+        async def send_with_headers(message: Message) -> None:
             if message["type"] in _STARTS:
                 _pass_up(inner, scope, passed)
                 if decisions:  # these include the decisions of inner limits
@@ -85,20 +88,21 @@ class RateLimitMiddleware(Limiting[_Application]):
 
 
 class ReserveMiddleware(Reserving[_Application], RateLimitMiddleware):
-    """Takes estimates and places before the application runs, and settles when it has ended.
+    """Takes estimates and places before the application runs, and settles when its response ends.
 
     The application reports the cost to `scope["cellserver.reservation"]`. `cost` replaces the
     limits' estimates, and may be a function of the scope. The other arguments are those of
     RateLimitMiddleware.
     """
 
-    async def _limit(
-        self, scope: _Message, inner: _Message, receive: _Receive, send: _Send
-    ) -> None:
+    async def _limit(self, scope: Message, inner: Message, receive: Receive, send: Send) -> None:
         decision, reservation = await self._settings.areserve(inner, self._cost)
-        async with reservation or nullcontext():
-            inner[RESERVATION] = reservation
-            await self._respond(scope, inner, receive, send, decision)
+        inner[RESERVATION] = reservation
+        if reservation is None:
+            return await self._respond(scope, inner, receive, send, decision)
+        async with reservation:
+            ending = Ending(receive, send, reservation)
+            await self._respond(scope, inner, ending.receive, ending.send, decision)
 
 
 async def refusal_response(request: Any, error: Exception) -> Any:
@@ -109,7 +113,7 @@ async def refusal_response(request: Any, error: Exception) -> Any:
     return partial(_send_refusal, error.decision, None)
 
 
-def _pass_up(inner: _Message, scope: _Message, passed: _Message) -> None:
+def _pass_up(inner: Message, scope: Message, passed: Message) -> None:
     """Let outer middleware see what the application put in the scope, such as its route.
 
     `passed` has what the scope was given before, so that outer middleware's own changes stay.
@@ -119,18 +123,18 @@ def _pass_up(inner: _Message, scope: _Message, passed: _Message) -> None:
     former = map(passed.get, current, repeat(_ABSENT))
     for name in compress(current, map(is_not, current.values(), former, strict=True)):
         passed[name] = current[name]
-        if name not in (DECISIONS, RESERVATION):
+        if name not in (DECISIONS, EXCHANGE, RESERVATION):
             scope[name] = current[name]
 
 
 async def _send_refusal(
-    decision: Decision, own: _Application | None, scope: _Message, receive: _Receive, send: _Send
+    decision: Decision, own: _Application | None, scope: Message, receive: Receive, send: Send
 ) -> None:
     websocket = scope["type"] == "websocket"
     if websocket and _DENIAL not in (scope.get("extensions") or ()):
         return await send({"type": "websocket.close"})  # the server answers 403
 
-    async def send_refusal(message: _Message) -> None:
+    async def send_refusal(message: Message) -> None:
         if websocket and message["type"].startswith("http."):
             message = {**message, "type": "websocket." + message["type"]}
         if message["type"] in _STARTS:

@@ -5,11 +5,12 @@ import math
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from django.http import HttpResponse
 from rest_framework.exceptions import APIException
 from rest_framework.throttling import BaseThrottle
 
 from ._decision import Decision, Limit, Policy, validate_limits
-from ._http import add_headers, header_changes
+from ._http import add_headers, header_changes, refusal_detail
 from ._keys import ClientAddress
 from ._limiter import Key, Limiter
 from ._middleware import (
@@ -22,6 +23,7 @@ from ._middleware import (
     Settings,
     as_sequence,
     caller,
+    usual_refusal,
     with_address,
 )
 from .django import decisions_of, run
@@ -89,7 +91,7 @@ class RateLimitThrottle(BaseThrottle):
         if dispatch.refusal is None:
             return True
         if dispatch.refusal.status_code == _Unavailable.status_code:
-            raise _Unavailable
+            raise _Unavailable(refusal_detail(dispatch.refusal) or None)
         after = header_changes(dispatch.decisions, (), refused=True).get("Retry-After")
         self._wait = float(after) if after else None
         return False
@@ -176,15 +178,32 @@ class _Dispatch:
         # The view may have caught the refusal, and gone on.
         failed = getattr(response, "exception", False) or getattr(response, "status_code", 0) >= 400
         refusal = self.refusal if failed else None
-        if refusal is not None and self._on_refusal is not None:
-            try:
-                own = _resolved(self._on_refusal(request, refusal))
-            except Exception as error:
-                own = self._view.handle_exception(error)
-            response = response if own is None else own
+        if refusal is not None:
+            response = self._refusal_response(request, response, refusal)
         response = self._finalize(request, response, *args, **kwargs)
         add_headers(response.headers, self.decisions, refused=refusal is not None)
         return response
+
+    def _refusal_response(self, request: Request, response: Any, refusal: Decision) -> Any:
+        """Return the response to send in place of the one that the view has made for a refusal."""
+        try:
+            own = self._on_refusal and _resolved(self._on_refusal(request, refusal))
+        except Exception as error:
+            own = self._view.handle_exception(error)
+        if own is not None:
+            return own
+        if response.status_code != refusal.status_code or _words_its_errors(self._view):
+            return response
+        usual = usual_refusal(HttpResponse, request, refusal)
+        if "Retry-After" in response.headers:  # another kind of throttle may have a longer wait
+            usual.headers["Retry-After"] = response.headers["Retry-After"]
+        return usual
+
+
+def _words_its_errors(view: APIView) -> bool:
+    """Report whether the application has replaced the framework's answer to a throttle."""
+    functions = view.get_exception_handler(), view.handle_exception, view.throttled
+    return any(getattr(each, "__module__", "") != "rest_framework.views" for each in functions)
 
 
 def _wait_of(refusal: Decision) -> float:

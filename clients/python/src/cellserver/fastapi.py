@@ -2,8 +2,8 @@
 
 import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import AsyncExitStack, nullcontext
-from functools import partial
+from contextlib import nullcontext
+from functools import partial, wraps
 from typing import Any, NoReturn
 
 from fastapi import (
@@ -16,17 +16,20 @@ from fastapi import (
     params,
     status,
 )
+from fastapi.exception_handlers import http_exception_handler
 from fastapi.requests import HTTPConnection  # a Request, or a WebSocket
+from fastapi.routing import APIRoute, APIWebSocketRoute
 from starlette.exceptions import HTTPException as AnyHTTPException
 
 from ._decision import Decision
-from ._http import header_changes, with_changes
+from ._ending import Ending, Message, Receive, Send
+from ._http import header_changes, refusal_detail
 from ._keys import ClientAddress
 from ._limiter import Key, Limiter
-from ._middleware import Limits, Settings, awaited, decisions_in
+from ._middleware import DECISIONS, EXCHANGE, Limits, Settings, awaited, decisions_in
 from ._reservation import Reservation
 from ._triples import Cost
-from .asgi import _send_refusal, _with_quota
+from .asgi import _STARTS, _send_refusal, _with_quota
 
 __all__ = ["rate_limit", "reserve"]
 
@@ -46,6 +49,8 @@ def rate_limit(
 ) -> Any:
     """Return a dependency that gives the Decision, or raises HTTPException for a refusal.
 
+    The refusal has the usual body, unless the application has its own handler for that exception.
+
     `limits` may be a function of the request, which exempts it by returning an empty list. `key` is
     one too, and either may be `Depends(...)`. Without `key`, or if it gives None or "", `address`
     identifies the caller. `on_refusal(request, decision)` may return a Response.
@@ -57,12 +62,11 @@ def rate_limit(
         response: Response,
         caller: Any = key,
         chosen: Any = limits,
-        stack: Any = _exit_stack(),  # noqa: B008
     ) -> Decision:
         decision = await settings.acheck(request, _solved(key, caller), _solved(limits, chosen))
         if decision is None:
             return Decision(allowed=True)
-        await _enforce(settings, request, response, decision, stack)
+        await _enforce(settings, request, response, decision)
         return decision
 
     return _dependency(check)
@@ -79,11 +83,11 @@ def reserve(
 ) -> Any:
     """Return a dependency that takes estimates and places, and gives the Reservation.
 
-    It is settled when the response has ended, in whatever way. `cost` replaces the limits'
-    estimates, and may be a function of the request, or `Depends(...)`. The other arguments are
-    those of rate_limit.
+    It is settled when the response has ended, in whatever way, and a background task can still
+    correct its cost. `cost` replaces the limits' estimates, and may be a function of the request,
+    or `Depends(...)`. The other arguments are those of rate_limit.
     """
-    if not _has_exit_stack():
+    if tuple(map(int, __version__.split(".")[:2])) < (0, 118):
         raise RuntimeError("reserve needs FastAPI 0.118, whose dependencies outlast the response")
     settings = _settings(limiter, limits, key, address, on_refusal)
     if not isinstance(cost, params.Depends):
@@ -104,6 +108,8 @@ def reserve(
         )
         async with reservation or nullcontext():
             await _enforce(settings, request, response, decision)
+            if reservation and (exchange := request.scope.get(EXCHANGE)):
+                exchange.reservations += (reservation,)
             yield reservation
 
     return _dependency(take)
@@ -143,68 +149,70 @@ def _given_later(_: Request) -> NoReturn:
     raise AssertionError("these limits come from a dependency")
 
 
-async def _own_exit_stack() -> AsyncIterator[AsyncExitStack]:
-    async with AsyncExitStack() as stack:
-        yield stack
+class _Exchange(Ending):
+    """What passes between the server and one route."""
+
+    decisions: list[Decision] | None = None  # once a dependency has decided
+    refused = False
+
+    def send_with_headers(self, message: Message) -> Awaitable[None]:
+        if self.decisions and message["type"] in _STARTS:
+            headers = _with_quota(message.get("headers"), self.decisions, refused=self.refused)
+            message = {**message, "headers": headers}
+        return self.send(message) if self.reservations else self._send(message)
 
 
-def _exit_stack() -> Any:
-    """Return a dependency that gives an exit stack around the route, unless the scope has one."""
-    return None if _has_exit_stack() else Depends(_own_exit_stack)
+def _expose_exchange(kind: Any) -> None:
+    """Have a class of routes put an _Exchange into the scope.
+
+    FastAPI gives a dependency no way to see a Response that the route makes itself, or the end of
+    any response. A route without these dependencies sends and receives exactly what it did before.
+    """
+    handle = kind.handle
+
+    @wraps(handle)
+    async def exposing(self: object, scope: Message, receive: Receive, send: Send) -> None:
+        scope[EXCHANGE] = exchange = _Exchange(receive, send)
+        try:
+            await handle(self, scope, exchange.receive, exchange.send_with_headers)
+        finally:
+            scope.pop(EXCHANGE, None)
+
+    kind.handle = exposing
 
 
-def _has_exit_stack() -> bool:
-    return tuple(map(int, __version__.split(".")[:2])) >= (0, 118)
+_expose_exchange(APIRoute)
+_expose_exchange(APIWebSocketRoute)
 
 
 async def _enforce(
-    settings: Settings,
-    request: HTTPConnection,
-    response: Response,
-    decision: Decision,
-    stack: AsyncExitStack | None = None,
+    settings: Settings, request: HTTPConnection, response: Response, decision: Decision
 ) -> None:
-    """Raise for a refusal. Add the headers to the route's response, or to its HTTPException."""
+    """Raise for a refusal, and have the headers added to whatever response is sent."""
     decisions = decisions_in(request.scope)
     decisions.append(decision)
+    if exchange := request.scope.get(EXCHANGE):
+        exchange.decisions, exchange.refused = decisions, not decision.allowed
+    else:  # it is another kind of route, such as that of a frontend's files
+        response.headers.raw[:] = _with_quota(response.headers.raw, decisions, refused=False)
     if not decision.allowed:
-        try:
-            await _refuse(settings, request, decision)
-        except AnyHTTPException as error:
-            _raise_with_headers(error, decisions, refused=True)
-    headers = response.headers.raw
-    headers[:] = _with_quota(headers, decisions, refused=False)
-    # A dependency with `yield` would see the exception through the same stack, but FastAPI takes
-    # as long to enter and leave one as the store takes to decide.
-    if stack := stack or request.scope.get("fastapi_inner_astack"):
-        # `push` takes microseconds to learn that it was given a function, and then does this.
-        getattr(stack, "_push_exit_callback", stack.push)(partial(_after_route, decisions))
+        await _refuse(settings, request, decision)
 
 
-def _after_route(decisions: list[Decision], _: object, error: object, __: object) -> None:
-    """Add the headers to an HTTPException that the route or a later dependency has raised."""
-    if isinstance(error, AnyHTTPException):
-        _raise_with_headers(error, decisions, refused=False)
+class _Refusal(Exception):
+    """Carries a response out of a dependency, which cannot return one."""
 
 
-def _raise_with_headers(
-    error: AnyHTTPException, decisions: list[Decision], *, refused: bool
-) -> NoReturn:
-    headers = (error.headers or {}).items()
-    changes = header_changes(decisions, headers, refused=refused)
-    # An application may raise one instance for all callers, who must not see others' figures.
-    copy = type(error).__new__(type(error))
-    copy.args = error.args
-    vars(copy).update(vars(error), headers=dict(with_changes(headers, changes)))
-    raise copy.with_traceback(error.__traceback__) from error.__cause__
-
-
-class _OwnRefusal(Exception):
-    """Carries the response of on_refusal out of a dependency, which cannot return one."""
-
-
-async def _send_own_refusal(_: HTTPConnection, error: _OwnRefusal) -> Any:
+async def _send_carried(_: HTTPConnection, error: _Refusal) -> Any:
     return error.args[0]
+
+
+class _UsualRefusal(HTTPException):
+    """An application's handler for its status takes precedence over the one for this class."""
+
+
+async def _send_usual(request: HTTPConnection, _: _UsualRefusal) -> Any:
+    return partial(_send_refusal, request.scope[DECISIONS][-1], None)
 
 
 async def _refuse(settings: Settings, request: HTTPConnection, decision: Decision) -> NoReturn:
@@ -212,9 +220,15 @@ async def _refuse(settings: Settings, request: HTTPConnection, decision: Decisio
     if scope["type"] == "websocket":
         if "websocket.http.response" not in (scope.get("extensions") or ()):
             raise WebSocketException(status.WS_1008_POLICY_VIOLATION)  # the server answers 403
-    own = await awaited(settings.own_refusal(request, decision))
-    if own is None:
-        raise HTTPException(decision.status_code)
     by_class, _ = scope["starlette.exception_handlers"]
-    by_class[_OwnRefusal] = _send_own_refusal
-    raise _OwnRefusal(partial(_send_refusal, decision, own))
+    if (own := await awaited(settings.own_refusal(request, decision))) is not None:
+        by_class[_Refusal] = _send_carried
+        raise _Refusal(partial(_send_refusal, decision, own))
+    fields = header_changes(scope[DECISIONS], (), refused=True)
+    headers = {name: value for name, value in fields.items() if value}
+    code, detail = decision.status_code, refusal_detail(decision) or None
+    handler = by_class.get(HTTPException) or by_class.get(AnyHTTPException)
+    if handler is not http_exception_handler:  # the application words all its errors itself
+        raise HTTPException(code, detail, headers)
+    by_class[_UsualRefusal] = _send_usual
+    raise _UsualRefusal(code, detail, headers)

@@ -5,6 +5,7 @@ from contextlib import ExitStack
 from http import HTTPStatus
 from typing import Any
 
+from ._call import run
 from ._closing import closing
 from ._decision import Decision
 from ._http import header_changes, refusal, with_changes
@@ -79,5 +80,7 @@ class ReserveMiddleware(Reserving[_Application], RateLimitMiddleware):
         with ExitStack() as unsettled:
             environ[RESERVATION] = unsettled.enter_context(reservation)
             chunks = self._respond(environ, start_response, decision)
-            response: Iterable[bytes] = closing(chunks, unsettled.pop_all().close, environ)
+            response: Iterable[bytes] = closing(
+                chunks, unsettled.pop_all().close, environ, lambda: run(reservation._end())
+            )
             return response
