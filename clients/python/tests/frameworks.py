@@ -139,7 +139,7 @@ def fastapi_site(kind, limit, options):
         if route == "missing":
             raise fastapi.HTTPException(404, headers=OWN)
         if route == "stream":
-            return StreamingResponse(iter(["a", "b"]), headers=response.headers)
+            return StreamingResponse(iter(["a", "b"]), headers=response.headers)  # as in 1.1.0
         response.headers.update(OTHER_LIMITER if route == "other" else OWN)
         response.set_cookie("a", "1")
         response.set_cookie("b", "2")

@@ -40,9 +40,9 @@ def free_port():
 
 
 def tool(name):
-    if not shutil.which(name):
+    if not (found := shutil.which(name) or shutil.which(name, path="/usr/sbin")):
         (pytest.fail if os.environ.get("CELLSERVER_REQUIRE_TOOLS") else pytest.skip)(f"no {name}")
-    return name
+    return found
 
 
 def certificate(folder):
@@ -159,6 +159,14 @@ class Processes:
             sentinel failover-timeout limiter 3000
         """)
         return self.start([tool("redis-server"), path, "--sentinel"], port, cwd=self.folder)
+
+    def nginx(self, application, port, address="127.0.0.9"):
+        """Start a proxy that connects to the application from that address."""
+        text = (ROOT / "clients/testdata/nginx.conf").read_text().replace("127.0.0.9", address)
+        text = text.replace("{port}", str(port))
+        path = self.folder / f"nginx{port}.conf"
+        path.write_text(text.replace("{application_port}", str(application.port)))
+        return self.start([tool("nginx"), "-p", self.folder, "-c", path, "-e", "stderr"], port)
 
     def application(self, command, cwd, **environment):
         """Run a command of uvicorn or gunicorn."""

@@ -196,7 +196,8 @@ def test_hooks_that_raise_change_nothing(server, caplog):
             reservation.add(3)
         error = limiter.charge("hooks", "nope", 7).error
     assert checked.allowed
-    assert seen == [(checked,), (reservation.decision,), ("nope", 7, error)]
+    assert seen == [(checked,), (reservation.decision,), ("nope", 7, cause := seen[2][2])]
+    assert str(error).startswith(f"{cause}; check its name")
     assert "ZeroDivisionError" in caplog.text
     for wrong in "metrics", asyncio.sleep:
         with pytest.raises(TypeError, match="on_decision must be a function"):

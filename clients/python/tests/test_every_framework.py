@@ -11,7 +11,7 @@ from frameworks import PEER, SITES
 from cellserver import EXPOSE_HEADERS, ClientAddress, Header, Limit
 
 TWO, MANY = Limit("two", "2/1d"), Limit("many", "50/1d")
-QUOTA_FIELDS = {name.lower() for name in EXPOSE_HEADERS} - {"retry-after"}
+QUOTA_FIELDS = {name.lower() for name in EXPOSE_HEADERS} - {"retry-after", "x-should-retry"}
 ORIGIN = ("Origin", "https://app.example")
 PREFLIGHT = [ORIGIN, ("Access-Control-Request-Method", "GET")]
 
@@ -50,11 +50,10 @@ def test_an_exempt_request_gets_the_bare_response(name, site):
     assert site(lambda _: [])() == SITES[name](None, {})()
 
 
-def test_another_limiters_fields_are_kept(name, site):
+def test_another_limiters_fields_are_kept(site):
     answer = site(MANY)("/other")
-    if name != "fastapi":  # where the route sets its headers after the dependency
-        assert answer["RateLimit-Policy"] == '"a,b";q=100;w=60, "many";q=50;w=86400'
-        assert answer["RateLimit"].startswith('"a,b";r=1;t=5, "many";r=49')
+    assert answer["RateLimit-Policy"] == '"a,b";q=100;w=60, "many";q=50;w=86400'
+    assert answer["RateLimit"].startswith('"a,b";r=1;t=5, "many";r=49')
     assert (answer["X-RateLimit-Limit"], answer["X-RateLimit-Remaining"]) == ("100", "1")
 
 
@@ -91,6 +90,22 @@ def test_an_ignored_forwarded_address_is_logged_once(site, caplog):
     answers = [call(headers=[("X-Forwarded-For", f"203.0.113.{i}")]).status for i in range(3)]
     assert answers == [200, 429, 429]
     assert sum("X-Forwarded-For is ignored" in message for message in warnings(caplog)) == 1
+
+
+@pytest.mark.parametrize(
+    "key",
+    [None, Header("X-Key"), lambda request: f"ip:{ClientAddress()(request)}:search".encode()],
+)
+def test_an_unlisted_proxy_is_a_mistake_wherever_the_address_is_the_key(site, server, key):
+    call, forwarded = site(TWO, **{"key": key} if key else {}), ("X-Forwarded-For", "203.0.113.1")
+    answer = call(peer="10.0.0.1", headers=[forwarded, ("Accept", "text/plain")])
+    assert (answer.status, server.call("DBSIZE")) == (503, 0)
+    assert answer.body.endswith(b"does not know. List it in ClientAddress(trusted_proxies).\n")
+
+
+def test_a_key_function_may_look_at_the_address_without_counting_by_it(site):
+    call = site(TWO, key=lambda request: ClientAddress()(request) and "alice")
+    assert call(peer="10.0.0.1", headers=[("X-Forwarded-For", "203.0.113.1")]).status == 200
 
 
 def test_a_peer_without_an_address_needs_the_setting_that_the_warning_names(site, caplog):
@@ -197,8 +212,6 @@ def test_on_refusal_may_leave_the_usual_refusal(site):
     assert 43_000 < int(answer["Retry-After"]) < 43_300
 
 
-# FastAPI's dependency and the throttle leave the body to their frameworks.
-@pytest.mark.parametrize("name", [n for n in SITES if not n.startswith(("fastapi", "drf"))])
 def test_the_usual_refusal_is_json_if_the_client_accepts_that(site):
     call = site(Limit("none", "0/1d"))
     assert call()["Content-Type"] == "application/problem+json"

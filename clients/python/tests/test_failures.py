@@ -86,15 +86,25 @@ def test_an_unknown_policy_harms_no_other_call(limiter, monkeypatch, caplog):
 def test_a_refused_user_is_logged(processes, monkeypatch, caplog, login, cause):
     server = processes.server()
     server.call("ACL", "SETUSER", "app", "on", ">hunter2", "~rl:*", "+cl.throttle")
-    monkeypatch.setattr(_report, "_LOG_INTERVAL", 9999)
+    monkeypatch.setattr(_report, "_MISTAKE_INTERVAL", 9999)
     with Limiter(server.url.replace("//", f"//{login}@"), timeout=LONG) as limiter:
         decisions = [limiter.check("a", DAILY) for _ in range(3)]
-        monkeypatch.setattr(_report, "_LOG_INTERVAL", 0)
-        limiter.charge("a", DAILY, 1)
-    first, second = (line for line in caplog.messages if "did not decide" in line)
-    assert cause in first
-    assert "checks: 2, charges: 1" in second
+        [record] = caplog.records
+        assert (record.levelname, cause in record.message) == ("ERROR", True)
+        limiter._engine().reporter._next_mistake = 0
+        limiter.check("a", DAILY)
+    assert caplog.messages == [record.message] * 2
     assert "hunter" not in f"{caplog.text} {decisions} {limiter} {vars(limiter)}"
+
+
+def test_an_outage_is_logged_with_the_number_of_its_calls(unreachable, monkeypatch, caplog):
+    monkeypatch.setattr(_report, "_LOG_INTERVAL", 9999)
+    for _ in range(3):
+        unreachable.check("a", DAILY)
+    monkeypatch.setattr(_report, "_LOG_INTERVAL", 0)
+    unreachable.charge("a", DAILY, 1)
+    _, second = (line for line in caplog.messages if "did not decide" in line)
+    assert "checks: 2, charges: 1" in second
 
 
 def fastest(call):

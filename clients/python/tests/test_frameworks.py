@@ -84,7 +84,7 @@ def test_a_rule_of_0_has_no_wait_or_reset_and_an_unlimited_one_no_header(limiter
     status, headers, _ = call(app)
     assert (status, [name for name in headers if "ratelimit" in name]) == (200, [])
     status, headers, _ = call(app, "/off")
-    assert (status, headers["ratelimit"]) == (429, '"outer";r=8;t=86400, "off";r=0')
+    assert (status, headers["ratelimit"]) == (429, '"outer";r=8;t=86400;a=8;w=86400, "off";r=0;a=0')
     assert not {"retry-after", "x-ratelimit-reset"} & set(headers)
 
 
@@ -181,7 +181,7 @@ def test_drf(limiter, unreachable):
     assert get(first, second)["RateLimit-Policy"] == '"inner";q=1;w=86400, "outer";q=9;w=777600'
     response = get(first, second)
     assert (response.status_code, response["X-RateLimit-Remaining"]) == (429, "0")
-    assert response["Retry-After"] in json.loads(response.content)["detail"]
+    assert json.loads(response.content)["violated-policies"] == ["inner"]
     assert get(second)["X-RateLimit-Remaining"] == "7"  # the refused request took nothing
     response = get(second, {"limiter": limiter, "limits": OFF})
     assert (response.status_code, response["X-RateLimit-Limit"]) == (429, "0")
@@ -278,6 +278,52 @@ def test_middleware_adds_a_dependencys_headers_to_a_response_of_the_routes_own(l
     app.add_middleware(asgi.RateLimitMiddleware, limiter, lambda _: [])
     app.get("/", dependencies=[rate_limit(limiter, OUTER)])(lambda: Response())
     assert call_asgi(app)["X-RateLimit-Remaining"] == "8"
+
+
+def test_a_dependencys_headers_reach_a_422_and_no_other_route(limiter):
+    def route(number: int): ...
+
+    app = FastAPI()
+    app.get("/", dependencies=[rate_limit(limiter, OUTER)])(route)
+    app.get("/free")(lambda: None)
+    answer = call_asgi(app)
+    assert (answer.status, answer["X-RateLimit-Remaining"]) == (422, "8")
+    assert call_asgi(app, "/free")["X-RateLimit-Remaining"] == ""
+
+
+@pytest.mark.parametrize("handled", [429, HTTPException, HTTPException.__base__])
+def test_an_applications_exception_handler_words_a_dependencys_refusal(limiter, handled):
+    app = FastAPI(dependencies=[rate_limit(limiter, OFF)])
+    app.add_exception_handler(handled, lambda _, error: Response("own", error.status_code))
+    app.get("/")(lambda: None)
+    answer = call_asgi(app)
+    assert (answer.status, answer.body, answer["X-Should-Retry"]) == (429, b"own", "false")
+
+
+def test_an_applications_exception_handler_words_a_throttles_refusal(limiter):
+    view = throttled_view({"limiter": limiter, "limits": OFF})
+    view.cls.get_exception_handler = lambda _: lambda *_: HttpResponse("own", status=429)
+    answer = call_wsgi(django_app(WSGIHandler, view))
+    assert (answer.status, answer.body, answer["X-Should-Retry"]) == (429, b"own", "false")
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_nested_middleware_that_shares_no_decisions_shows_the_same(limiter, order):
+    def apart(app):  # as across a bridge from ASGI
+        return lambda environ, start: app({k: environ[k] for k in environ_for()}, start)
+
+    layers = [
+        (wsgi.ReserveMiddleware, "streams"),
+        (wsgi.RateLimitMiddleware, Limit("twice", "50/1d")),
+        (wsgi.RateLimitMiddleware, Limit("Twice", "90/1d")),
+    ]
+    app = FlaskNotFound()
+    for middleware, limit in layers[::order]:
+        app = middleware(apart(app), limiter, limit)
+    answer = call_wsgi(app)
+    assert answer["X-RateLimit-Limit"] == "50"
+    for name, item in ("RateLimit", '"twice";r=49;'), ("RateLimit-Policy", '"twice";q=50;'):
+        assert (item in answer[name], "Twice" in answer[name]) == (True, False)
 
 
 def test_a_key_from_a_dependency_may_be_missing(limiter, server):

@@ -44,7 +44,7 @@ def test_a_rejected_login_refuses_calls(processes, caplog, default_user, login, 
             assert limiter.check("a", Limit("b", "1/1m", fail="open"))
             assert limiter.check("a", Policy("api", fallback="open"))
             server.kill()
-    assert caplog.text.count("login is wrong") == 1
+    assert caplog.text.count("mistake in the setup") == 1
 
 
 def test_once_a_login_has_worked_a_rejection_is_an_outage(processes, caplog):
@@ -58,7 +58,7 @@ def test_once_a_login_has_worked_a_rejection_is_an_outage(processes, caplog):
         caplog.clear()
         decision = limiter.check("a", SHORT)
         assert (decision.allowed, "WRONGPASS" in str(decision.error)) == (True, True)
-    assert "login is wrong" not in caplog.text
+    assert "mistake in the setup" not in caplog.text
 
 
 def test_a_password_that_the_server_begins_to_require_is_an_outage(processes):

@@ -32,7 +32,7 @@ EXAMPLES = {
     if (match := re.match(r"# (\w+\.py):? ?(.*)", block))
 }
 # The start page's second block has no file of its own: it replaces a line of app.py.
-[BY_USER] = [block for block in BLOCKS if "demo-key" in block and "ClientAddress" in block]
+[BY_USER] = [block for block in BLOCKS if "demo-key" in block]
 EXAMPLES["by_user.py"] = (
     "uvicorn by_user:app",
     re.sub(r"app\.add_middleware.*\n", BY_USER, EXAMPLES["app.py"][1]),
@@ -136,19 +136,20 @@ def test_asgi(example, name):
     assert until_refused(example(name)) >= 20  # the bucket refills meanwhile
 
 
-@pytest.mark.parametrize(
-    ("proxies", "address"), [("10.0.5.0/24", "127.0.0.1"), ("127.0.0.1", "203.0.113.7")]
-)
-def test_counting_by_user(example, store, tmp_path, monkeypatch, proxies, address):
-    path = tmp_path / "by_user.py"
-    path.write_text(path.read_text().replace("10.0.5.0/24", proxies))
-    # uvicorn would otherwise trust a proxy on this machine by itself.
-    monkeypatch.setenv("FORWARDED_ALLOW_IPS", "")
-    app, forwarded = example("by_user.py"), {"X-Forwarded-For": "203.0.113.7"}
+def test_counting_by_user(example, store):
+    app, address = example("by_user.py"), "203.0.113.7"
+    forwarded = {"X-Forwarded-For": address}  # uvicorn trusts a proxy on this machine
     keys = [{"X-API-Key": "demo-key"}, {"X-API-Key": "made-up"}, {}]
     for spent, want in ("user:42", [429, 200, 200]), (address, [429, 429, 429]):
         store.call("CL.DEBIT", f"rl:{{{spent}}}:api:100/1m", 19, 100, 60, 1000)
         assert [app.request(headers=forwarded | key).status for key in keys] == want
+
+
+def test_the_start_page_reports_a_proxy_on_another_machine(example, monkeypatch):
+    monkeypatch.setenv("FORWARDED_ALLOW_IPS", "")
+    app, forwarded = example("by_user.py"), {"X-Forwarded-For": "203.0.113.7"}
+    keys = [{"X-API-Key": "demo-key"}, {}]
+    assert [app.request(headers=forwarded | key).status for key in keys] == [200, 503]
 
 
 @pytest.mark.parametrize("name", ["routes.py", "shop.py"])

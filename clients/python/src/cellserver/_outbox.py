@@ -71,7 +71,8 @@ class Outbox:
         self._lock = threading.RLock()  # the garbage collector may settle at any point
         self._kept: _Queue = OrderedDict()  # until the store answers
         # The targets for each count that are in that queue, or have left it and are not submitted.
-        self.owing: dict[_Count, set[Words]] = {}
+        # The oldest is first, since a refund under one plan may be for a charge under another.
+        self.owing: dict[_Count, dict[Words, None]] = {}
         self._refused: _Queue = OrderedDict()  # until a full store has room
         self._sent: dict[Call, _Sent] = {}  # until its result has been dealt with
         self._unattended: deque[Call] = deque()  # those of them that no caller waits for
@@ -143,8 +144,8 @@ class Outbox:
         """Take a debt's target out of `owing`, unless more has been kept for it since."""
         with self._lock:
             for count in _counts(debt) if debt.target not in self._kept else ():
-                targets = self.owing.get(count, set())
-                targets.discard(debt.target)
+                targets = self.owing.get(count, {})
+                targets.pop(debt.target, None)
                 if not targets:
                     self.owing.pop(count, None)
 
@@ -301,7 +302,7 @@ class Outbox:
                 parts.append(debt)
             _put_back(queue, debt.target, parts)
             for count in _counts(debt) if queue is self._kept else ():
-                self.owing.setdefault(count, set()).add(debt.target)
+                self.owing.setdefault(count, {})[debt.target] = None
         self._start_thread()
         return expired
 

@@ -5,13 +5,13 @@ import math
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from django.http import HttpResponse
 from rest_framework.exceptions import APIException
 from rest_framework.throttling import BaseThrottle
 
 from ._decision import Decision, Limit, Policy, validate_limits
 from ._http import add_headers, header_changes, refusal_detail
-from ._keys import ClientAddress
+from ._http import refusal as usual_body
+from ._keys import ClientAddress, header_lines
 from ._limiter import Key, Limiter
 from ._middleware import (
     GONE,
@@ -23,7 +23,6 @@ from ._middleware import (
     Settings,
     as_sequence,
     caller,
-    usual_refusal,
     with_address,
 )
 from .django import decisions_of, run
@@ -192,12 +191,12 @@ class _Dispatch:
             own = self._view.handle_exception(error)
         if own is not None:
             return own
-        if response.status_code != refusal.status_code or _words_its_errors(self._view):
-            return response
-        usual = usual_refusal(HttpResponse, request, refusal)
-        if "Retry-After" in response.headers:  # another kind of throttle may have a longer wait
-            usual.headers["Retry-After"] = response.headers["Retry-After"]
-        return usual
+        if response.status_code == refusal.status_code and not _words_its_errors(self._view):
+            # It keeps its Retry-After, since another kind of throttle may have a longer wait.
+            headers, response.content = usual_body(refusal, header_lines(request, "accept"))
+            for name, value in headers.items():
+                response.headers[name] = value
+        return response
 
 
 def _words_its_errors(view: APIView) -> bool:
