@@ -98,7 +98,7 @@ def test_an_ignored_forwarded_address_is_logged_once(site, caplog):
 )
 def test_an_unlisted_proxy_is_a_mistake_wherever_the_address_is_the_key(site, server, key):
     call, forwarded = site(TWO, **{"key": key} if key else {}), ("X-Forwarded-For", "203.0.113.1")
-    answer = call(peer="10.0.0.1", headers=[forwarded, ("Accept", "text/plain")])
+    answer = call(peer="10.0.0.1", headers=[forwarded, ("Accept", "text/html")])
     assert (answer.status, server.call("DBSIZE")) == (503, 0)
     assert answer.body.endswith(b"does not know. List it in ClientAddress(trusted_proxies).\n")
 

@@ -160,15 +160,25 @@ def test_headers(limiter, has_url):
     held = [limiter.reserve("a", streams).take() for _ in range(5)]
     assert response_headers(held[0].decision) == {
         "RateLimit-Policy": f'{name};q=5;qu="concurrent-requests"',
-        "RateLimit": f"{name};r=4",
+        "RateLimit": f"{name};r=4;a=4",
         "X-RateLimit-Limit": "5",
         "X-RateLimit-Remaining": "4",
     }
     with pytest.raises(Refused) as caught:
         limiter.reserve("a", streams).take()
     headers = response_headers(caught.value.decision)
-    assert (caught.value.decision.retry_after, headers["RateLimit"]) == (1, f"{name};r=0")
+    assert (caught.value.decision.retry_after, headers["RateLimit"]) == (1, f"{name};r=0;a=0")
     assert headers["Retry-After"] in ("1", "2")
+
+
+@pytest.mark.parametrize("has_url", [True, False])
+def test_a_place_is_decisive_only_if_it_refuses(limiter, has_url):
+    limiter = limiter if has_url else Limiter()
+    call = "a", Policy("streams", fallback="5 concurrent"), Policy("tokens", fallback="1M/month")
+    held = [limiter.reserve(*call).take() for _ in range(5)]
+    assert held[-1].decision.decisive.name.startswith("tokens/")
+    with pytest.raises(Refused, match="streams/"):
+        limiter.reserve(*call).take()
 
 
 def test_a_longer_wait_than_that_for_a_place_decides(limiter, server):

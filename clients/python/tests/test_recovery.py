@@ -78,7 +78,7 @@ def test_a_call_does_not_overtake_what_another_thread_is_sending(used_up, monkey
         step = next(second)
         go_on.set()
         assert isinstance(step, float)
-        assert not (run(second) or first.result())
+        assert [run(second).allowed, first.result().allowed] == [False, False]
 
 
 def test_a_refund_goes_first_too_and_other_callers_send_nothing(network, server):

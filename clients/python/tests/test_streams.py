@@ -211,7 +211,7 @@ def test_a_request_of_a_user_in_an_organisation(limiter, server, make, call):
         return "api", "streams", Policy("tokens", cost=2000, key="acme")
 
     app = make(Work(), limiter, limits, key=lambda _: "{acme}alice")
-    assert '"streams/open";r=4,' in call(app)["RateLimit"]
+    assert '"streams/open";r=4;a=4,' in call(app)["RateLimit"]
     usage = [server.used("{acme}alice", policy) for policy in ("streams", "tokens")]
     assert (usage, server.used("acme", "tokens")) == ([0, 0], 37)
     assert limiter.check("{acme}alice", "api", cost=0).limits[1].remaining == 9999

@@ -50,6 +50,19 @@ def run(program, tmp_path, monkeypatch):
     return run
 
 
+def test_learning_a_policy_fails_no_test(run):
+    assert "\n2 passed in" in run("""
+def test_without_the_permission(server):
+    server.command("ACL", "SETUSER", "default", "-cl.charge")
+    assert limiter.check("a", "api:pro") and limiter.reset("a", "api")
+
+def test_with_a_limiter_of_its_own(server):
+    server.command("CL.ASSIGN", "a", "EXEMPT")
+    with Limiter(server.url, timeout=30) as own, own.reserve("a", "streams", "api:pro"):
+        pass
+""")
+
+
 def test_each_test_starts_afresh_and_the_limiters_are_restored(run):
     assert "\n3 passed in" in run("""
 def setup_module():

@@ -81,9 +81,10 @@ class Sentinels:
         except StoreError as error:
             if failed:
                 raise next(iter(failed.values())) from None
+            unnamed = _NoMasterNamed(f"no Sentinel named a master: {error}")
             if _UNKNOWN_NAME in str(error):
-                self._logins.rejected(None, error, "check that name")
-            raise _NoMasterNamed(f"no Sentinel named a master: {error}") from None
+                self._logins.rejected(None, unnamed, "check that name")
+            raise unnamed from None
         self._addresses = tuple(sorted(self._addresses, key=lambda each: each != asked))
         return (sentinel, asked), results[0]
 
