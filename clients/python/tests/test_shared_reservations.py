@@ -50,7 +50,9 @@ def compare(step, decision):
     outcome = {200: "allowed", 429: "over", 503: "failed"}[decision.status_code]
     assert ("blocked" if decision.blocked else outcome) == step.get("outcome", "allowed")
     if "source" in step:
-        assert decision.decisive.source == step["source"]
+        # A limit that fails open has no figures, so it is never decisive beside another.
+        is_open = decision.allowed and any(s.source == "fail_open" for s in decision.limits)
+        assert ("fail_open" if is_open else decision.decisive.source) == step["source"]
 
 
 class Run:
