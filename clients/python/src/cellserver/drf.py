@@ -9,8 +9,9 @@ from rest_framework.exceptions import APIException
 from rest_framework.throttling import BaseThrottle
 
 from ._decision import Decision, Limit, Policy, validate_limits
-from ._http import add_headers, header_changes
-from ._keys import ClientAddress
+from ._http import add_headers, header_changes, refusal_detail
+from ._http import refusal as usual_body
+from ._keys import ClientAddress, header_lines
 from ._limiter import Key, Limiter
 from ._middleware import (
     GONE,
@@ -89,7 +90,7 @@ class RateLimitThrottle(BaseThrottle):
         if dispatch.refusal is None:
             return True
         if dispatch.refusal.status_code == _Unavailable.status_code:
-            raise _Unavailable
+            raise _Unavailable(refusal_detail(dispatch.refusal) or None)
         after = header_changes(dispatch.decisions, (), refused=True).get("Retry-After")
         self._wait = float(after) if after else None
         return False
@@ -176,15 +177,32 @@ class _Dispatch:
         # The view may have caught the refusal, and gone on.
         failed = getattr(response, "exception", False) or getattr(response, "status_code", 0) >= 400
         refusal = self.refusal if failed else None
-        if refusal is not None and self._on_refusal is not None:
-            try:
-                own = _resolved(self._on_refusal(request, refusal))
-            except Exception as error:
-                own = self._view.handle_exception(error)
-            response = response if own is None else own
+        if refusal is not None:
+            response = self._refusal_response(request, response, refusal)
         response = self._finalize(request, response, *args, **kwargs)
         add_headers(response.headers, self.decisions, refused=refusal is not None)
         return response
+
+    def _refusal_response(self, request: Request, response: Any, refusal: Decision) -> Any:
+        """Return the response to send in place of the one that the view has made for a refusal."""
+        try:
+            own = self._on_refusal and _resolved(self._on_refusal(request, refusal))
+        except Exception as error:
+            own = self._view.handle_exception(error)
+        if own is not None:
+            return own
+        if response.status_code == refusal.status_code and not _words_its_errors(self._view):
+            # It keeps its Retry-After, since another kind of throttle may have a longer wait.
+            headers, response.content = usual_body(refusal, header_lines(request, "accept"))
+            for name, value in headers.items():
+                response.headers[name] = value
+        return response
+
+
+def _words_its_errors(view: APIView) -> bool:
+    """Report whether the application has replaced the framework's answer to a throttle."""
+    functions = view.get_exception_handler(), view.handle_exception, view.throttled
+    return any(getattr(each, "__module__", "") != "rest_framework.views" for each in functions)
 
 
 def _wait_of(refusal: Decision) -> float:
