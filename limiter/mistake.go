@@ -66,7 +66,8 @@ func misconfigured(cause error) error {
 	switch {
 	case errors.Is(cause, ErrMisconfigured):
 		return cause
-	case store.NeedsReserve(cause): // the store's reply has the remedy
+	case store.NeedsReserve(cause):
+		remedy = "; use Reserve, for which the URL's user needs +cl.reserve and +cl.settle"
 	case errors.Is(cause, ErrUnknownPolicy):
 		remedy = "; check the policy's name, and start the server with --policy-file"
 	case store.Replied(cause, "NOPERM"):

@@ -115,7 +115,7 @@ func (h *history) call(verb, label string, limits ...object) bool {
 	failsClosed := false
 	for _, i := range h.random.Perm(len(historyLimits))[:1+h.random.IntN(2)] {
 		limits = slices.Insert(limits, h.random.IntN(len(limits)+1), historyLimits[i])
-		failsClosed = failsClosed || historyLimits[i]["fail"] == "closed"
+		failsClosed = failsClosed || historyLimits[i]["fail"] == "closed" || historyLimits[i]["policy"] == "typo" // as any mistake does
 	}
 	got := h.statuses(object{verb: limits, "key": pick(h, historyUsers), "as": label})
 	h.seen[fmt.Sprint(h.down, got[0])]++

@@ -253,7 +253,9 @@ func (s sharedLimit) resolve(t testing.TB, key string) limiter.LimitOrPolicy {
 		return lim
 	}
 	policy := limiter.Policy{Key: s.Key, Cost: cost, Free: free, OnFailure: s.Fail}
-	if policy.Name, policy.Plan, _ = strings.Cut(s.Policy, ":"); s.Fallback != "" {
+	if policy.Name, policy.Plan, _ = strings.Cut(s.Policy, ":"); s.Fallback == "open" {
+		policy.OnFailure = limiter.FailOpen
+	} else if s.Fallback != "" {
 		policy.Fallback = []limiter.Limit{parse(s.Fallback)}
 	}
 	return policy

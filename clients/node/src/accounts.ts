@@ -84,8 +84,7 @@ export class Accounts {
     if (error instanceof Mistake) {
       return decide(id, local.decide(items.flatMap(item => this.#counters(item, item.cost, reserving, error)), false, now), error)
     }
-    // A reservation gets that error only from a store without tickets, and then counts its places here.
-    if (error && !(reserving && needsReserve(error))) mistakes.failed(items, error)
+    if (error) mistakes.failed(items, error)
     if (error instanceof NoRoom) this.policies.learn(items, reserving)
     const block = this.policies.blockOf(policies, now)
     const counters = items.flatMap(item => this.#counters(item, item.cost, reserving))

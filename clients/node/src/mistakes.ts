@@ -53,9 +53,9 @@ export class Mistakes {
   }
 }
 
-/** Returns the remedy for a rejection, which is empty if the error has its own. Every other error can pass by itself. */
+/** Returns the remedy for a rejection. Every other error can pass by itself. */
 function remedyFor(error: StoreError): string | undefined {
-  if (needsReserve(error)) return ''
+  if (needsReserve(error)) return "For that, the URL's user needs +cl.reserve and +cl.settle"
   if (rejectedPolicy(error)) return 'Check its name, and start the server with --policy-file'
   if (error.code === 'NOPERM') return "Give the URL's user this permission"
   if (error.code === 'ERR' && error.message.includes(': ERR unknown command')) return 'The URL must lead to cellserver'

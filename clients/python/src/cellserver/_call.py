@@ -11,6 +11,8 @@ import threading
 import time
 from collections.abc import Callable, Generator, Iterable
 from contextlib import closing, suppress
+from itertools import filterfalse
+from operator import methodcaller
 from typing import Any, Protocol
 
 from ._errors import NotRun, Unanswered
@@ -143,6 +145,9 @@ class Call:
             raise
 
 
+_is_done, _complete = methodcaller("done"), methodcaller("set_result", None)
+
+
 def wake(calls: Iterable[Call]) -> None:
     """Wake the callers of the calls that are done, and each event loop only once."""
     futures: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
@@ -161,7 +166,8 @@ def wake(calls: Iterable[Call]) -> None:
                 continue
     for loop, waiting in futures.items():
         with suppress(RuntimeError):  # the loop was closed
-            loop.call_soon_threadsafe(_complete, waiting)
+            # The loop runs no bytecode for this, so a signal handler that raises loses no wake-up.
+            loop.call_soon_threadsafe(list, map(_complete, filterfalse(_is_done, waiting)))
 
 
 def wake_in_loop(calls: Iterable[Call], loop: asyncio.AbstractEventLoop) -> list[Call]:
@@ -175,12 +181,6 @@ def wake_in_loop(calls: Iterable[Call], loop: asyncio.AbstractEventLoop) -> list
         else:
             others.append(call)
     return others
-
-
-def _complete(futures: list[asyncio.Future[None]]) -> None:
-    for future in futures:
-        if not future.done():
-            future.set_result(None)
 
 
 type Steps[Result] = Generator[Call | float, None, Result]

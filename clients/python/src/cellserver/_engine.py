@@ -156,11 +156,9 @@ class Engine:
         holder: str,
         charges: Sequence[tuple[int, float]] | None,
     ) -> Decision:
-        # A reservation gets that error only from a store without tickets, and counts places here.
-        rejection = None if holder and needs_reserve(error) else error
         if charges is None:  # a program may only charge, and then nothing would end the mistake
-            self._record.note_rejection(triples, rejection)
-        if mistakes := self._mistakes(triples, rejection):
+            self._record.note_rejection(triples, error)
+        if mistakes := self._mistakes(triples, error):
             # The kind of the error tells the command's fate.
             error = mistake(store_error(None, next(iter(mistakes.values())), type(error)))
         elif needs_reserve(error):  # the server's words name its commands, and not this package's

@@ -175,7 +175,7 @@ class ClientAddress:
             raise ValueError("ipv6_bits must be from 1 to 128")
         self._trusted = [_first_and_last(_network(text)) for text in trusted_proxies or ()]
         trusts_none = not (self._trusted or trust_unix_socket)
-        self._untold = trusts_none and trusted_proxies is None
+        self._untold = trusted_proxies is None
         self._has_no_proxy = trusts_none and trusted_proxies is not None
         self._trust_unix_socket, self._ipv6_bits = trust_unix_socket, ipv6_bits
         self._warned: set[str] = set()

@@ -51,7 +51,8 @@ def _rejections(triples: Iterable[Triple], outcome: Any) -> dict[str, StoreError
     """Return an error with the remedy for each label that an outcome rejects."""
     if (policy := rejected_policy(outcome)) is not None:
         if needs_reserve(outcome):
-            return {policy: mistake(concurrent_error(policy))}
+            remedy = "the URL's user needs +cl.reserve and +cl.settle for that"
+            return {policy: mistake(concurrent_error(policy), remedy)}
         remedy = "check its name, and start the server with --policy-file"
         return {policy: mistake(outcome, remedy)}
     if lacks_permission(outcome):

@@ -39,8 +39,7 @@ class Rejections:
         """Report whether the outcome of a command is the rejection of a policy."""
         if (name := rejected_policy(outcome)) is None:
             return False
-        if not needs_reserve(outcome):  # that is a mistake only in a call that does not reserve
-            self._record.note_rejection((), outcome)
+        self._record.note_rejection((), outcome)
         with self._lock:
             self._known.put(name, _Rejection(outcome, time.time()))
         return True
