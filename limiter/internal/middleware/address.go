@@ -16,16 +16,11 @@ type Addresses = caller.Addresses
 var warnedOfNoAddress, warnedOfProxy, warnedOfRange atomic.Bool
 
 // AddressKey returns the key of a client, given what [caller.Addresses.Client] takes. Behind a proxy that
-// nobody has listed, the key is marked as a mistake. It warns of the other set-ups in which all clients may share
-// one key, or can choose theirs.
+// nobody has listed, the key is marked as a mistake. It also warns of that and the other set-ups in which all
+// clients share one key, or can choose theirs, since a program that hashes the key loses the mark.
 func AddressKey(a Addresses, local net.Addr, remote string, forwardedFor []string) string {
 	client := a.Client(local, remote, forwardedFor)
 	switch {
-	case a.IsUnlistedProxy(local, remote, forwardedFor):
-		if !client.IsValid() {
-			return unlisted.Mark(a.Key(client), "", "ClientAddress.TrustUnixSocket")
-		}
-		return unlisted.Mark(a.Key(client), client.String(), "ClientAddress.TrustedProxies")
 	case !client.IsValid():
 		if !warnedOfNoAddress.Swap(true) {
 			slog.Warn("limiter: a request has no client address, and all such requests share one limit; " +
@@ -43,5 +38,11 @@ func AddressKey(a Addresses, local net.Addr, remote string, forwardedFor []strin
 				"set ClientAddress.TrustedProxies, or all clients share one limit", "peer", peer)
 		}
 	}
-	return a.Key(client)
+	switch {
+	case !a.IsUnlistedProxy(local, remote, forwardedFor):
+		return a.Key(client)
+	case !client.IsValid():
+		return unlisted.Mark(a.Key(client), "", "ClientAddress.TrustUnixSocket")
+	}
+	return unlisted.Mark(a.Key(client), client.String(), "ClientAddress.TrustedProxies")
 }
