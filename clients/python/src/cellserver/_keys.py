@@ -149,9 +149,9 @@ def address_key(address: str | None) -> str:
 class ClientAddress:
     """The default key: an IPv4 address, an IPv6 prefix such as `2001:db8::/64`, or `unknown`.
 
-    If neither of the first two arguments is given, a request that a private peer has forwarded is
-    a mistake in the setup. It gets a text in place of an address, and the Limiter refuses any key
-    that contains this text, unless the limits fail open.
+    If `trusted_proxies` is not given, a request that a private peer has forwarded is a mistake in
+    the setup. It gets a text in place of an address, and the Limiter refuses any key that contains
+    this text, unless the limits fail open.
 
     Args:
         trusted_proxies: the networks of your own proxies. X-Forwarded-For is read from the right,
