@@ -198,7 +198,7 @@ func testUnknownPolicy(t *testing.T, l *harness.WatchedLimiter, _ *harness.Store
 		}
 	}
 	typo.Fallback = []limiter.Limit{{Count: 5, Period: harness.LongPeriod}}
-	wantCheck(t, l, "allowed by local apj/fallback=4", id, typo)
+	wantCheck(t, l, "failed by fail_closed apj/fallback", id, typo)
 	if d := l.Charge(t.Context(), id, typo, 1); !errors.Is(d.Err, limiter.ErrUnknownPolicy) {
 		t.Error(d.Err)
 	}

@@ -43,7 +43,7 @@ func TestTicketsInEveryWay(t *testing.T) {
 		c, callers := dial(t, s), callersOnOwnShards(s)
 		expectReplies(t, c, strings.NewReplacer("USER", callers[0], "ORG", callers[len(callers)-1]).Replace(`
 			CL.MCHECK USER api 1 ORG tokens 10001 => [1 1 -1 [["api" "minute" "60/1m" "local" 0 0 60 60 -1 0 0 0 0] ["tokens" * 0 0 1]]]
-			CL.RESERVE a 60000 USER api 1 ORG tokens 2000 ORG streams 1 => [0 2 -1 *
+			CL.RESERVE a 60000 USER api 1 ORG tokens 2000 ORG streams 1 => [0 1 -1 *
 			CL.USAGE ORG tokens => `+usedAndReserved(2000, 2000)+`
 			CL.SETTLE a 60000 0 USER api 1 => [0 0 -1 *
 			CL.USAGE ORG streams => `+usedAndReserved(0, 0)+`
