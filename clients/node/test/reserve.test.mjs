@@ -82,13 +82,13 @@ describe('reservations', { concurrency: 3 }, () => {
     assert.deepEqual(dropped, [])
   })
 
-  test('without the commands for tickets, a fallback counts the places and the store the tokens', async t => {
+  test('without the commands for tickets, a policy on places is a mistake, and the store counts the tokens', async t => {
     const { server, limiter, endsAt } = await start(t)
     await server.cli('ACL', 'SETUSER', 'default', '-cl.reserve')
-    const limits = [{ policy: 'streams', fallback: '1 concurrent' }, tokens]
-    const reservation = await limiter.reserve('a', limits)
-    assert.deepEqual(reservation.decision.limits.map(({ source }) => source), ['local', 'store'])
-    assert.equal((await limiter.reserve('a', limits)).decision.overLimit, true)
+    const { decision } = await limiter.reserve('a', [{ policy: 'streams', fallback: '1 concurrent' }, tokens])
+    assert.deepEqual([decision.allowed, decision.overLimit], [false, false])
+    assert.match(decision.error.message, /needs \+cl\.reserve/)
+    const reservation = await limiter.reserve('a', tokens)
     await reservation.settle(5)
     await endsAt('a', [5, 0])
   })

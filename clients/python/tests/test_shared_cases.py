@@ -96,9 +96,10 @@ def test_address(case):
 
 @pytest.mark.parametrize("case", CASES["addresses"]["unlisted"], ids=str)
 def test_unlisted_proxy(case):
-    told = ClientAddress([]), ClientAddress("192.0.2.9"), ClientAddress(trust_unix_socket=True)
+    on_socket = ClientAddress(trust_unix_socket=True)  # says nothing about a peer with an address
+    told = [ClientAddress([]), ClientAddress("192.0.2.9")] + ([] if case["peer"] else [on_socket])
     for request in requests(case["peer"], "X-Forwarded-For", case["forwarded_for"]):
-        for address in ClientAddress(), *told:
+        for address in ClientAddress(), on_socket, *told:
             decision = Limiter().check(address(request), Limit("api", "1/1s"))
             assert decision.allowed != (case["unlisted"] and address not in told)
 
