@@ -63,7 +63,7 @@ func TestImageCLIAgreesWithRedis(t *testing.T) {
 		"-p LOCKED --user app --pass p@ss -n 1 ping", "-u redis://x@127.0.0.1:LOCKED/2 ping", "-u redis://app:p%40ss@localhost:LOCKED ping",
 		"-u redis://127.0.0.1:CLOSED -p OPEN ping", "-p CLOSED ping", "-s s -p CLOSED ping", "-s missing ping",
 		"-p SECURE --tls --cacert CA --cert crt --key key ping", "-p SECURE --tls --insecure --sni a --cert crt --key key ping",
-		"-u rediss://127.0.0.1:SECURE --cacertdir CADIR --cert crt --key key ping",
+		"-u rediss://127.0.0.1:SECURE --cacertdir CADIR --cert crt --key key ping", "-p SECURE ping",
 	} {
 		for _, env := range [][]string{nil, {"REDISCLI_AUTH=x"}, {"REDISCLI_AUTH="}} {
 			if ours, theirs := both(line, env...); ours != theirs {
@@ -74,7 +74,7 @@ func TestImageCLIAgreesWithRedis(t *testing.T) {
 	// Each TLS library has its own words for these.
 	for _, line := range []string{
 		"-p SECURE --tls --cacert CA ping", "-p SECURE --tls --cert crt --key key ping", "-p SECURE --tls --cacert missing ping",
-		"-p SECURE --tls --cacert STRANGER --cert crt --key key ping", "-p SECURE --tls --cacert CA --cert crt ping", "-p SECURE ping",
+		"-p SECURE --tls --cacert STRANGER --cert crt --key key ping", "-p SECURE --tls --cacert CA --cert crt ping",
 	} {
 		if ours, theirs := both(line); ours.code != 1 || theirs.code == 0 || ours.stdout != "" || ours.stderr == "" {
 			t.Errorf("%s:\n got %#v\nwant %#v", line, ours, theirs)

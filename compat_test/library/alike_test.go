@@ -179,8 +179,8 @@ func (h *history) run() {
 		h.setNetwork("up")
 		h.wantBooks(owed)
 	}
-	if len(h.seen) != 5 {
-		h.Errorf("the history has only %v; want 200 and 429 with the server, and 503 too without it", h.seen)
+	if len(h.seen) != 6 {
+		h.Errorf("the history has only %v; want 200, 429 and 503, with the server and without it", h.seen)
 	}
 }
 
